@@ -14,8 +14,11 @@ import type { RangeState } from "../read/spans.ts";
 import { type EntrySource, membersOf } from "../source/source.ts";
 import type { RangeWriter } from "./range-writer.ts";
 
-/** The volume of archived entries that triggers a new base snapshot, so that a restore has little to replay. */
-const replayBytes = { min: 1 << 30, perSnapshotByte: 4 };
+/**
+ * A new base snapshot is taken early if a replay would be long, by its bytes or by its segments, each of which costs a request.
+ * It must be small beside the entries, so that the archive grows by about a quarter at most.
+ */
+const longReplay = { bytes: 1 << 30, segments: 4_000, bytesPerSnapshotByte: 4 };
 /** The maximum number of flushes to wait for a snapshot's entries. The second flush is certain to include them. */
 const flushesMax = 3;
 
@@ -24,9 +27,10 @@ export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): bo
   const last = range.bases.at(-1);
   if (last === undefined || range.damage.some((one) => one.sequence !== undefined && isBlocking(range, one)))
     return true;
-  const bytesMax = Math.max(replayBytes.min, replayBytes.perSnapshotByte * last.snapshotBytes);
+  const bytes = tail.totalBytes - last.totalBytes;
+  const isLong = bytes >= longReplay.bytes || tail.sequence + 1 - last.sequence >= longReplay.segments;
   const ageMs = Math.max(tail.completeMs - last.mark.timeMs, tail.coveredMs - last.coveredMs);
-  return ageMs >= intervalMs || tail.totalBytes - last.totalBytes >= bytesMax;
+  return ageMs >= intervalMs || (isLong && bytes >= longReplay.bytesPerSnapshotByte * last.snapshotBytes);
 }
 
 /**

@@ -1,0 +1,112 @@
+// What `archive log` and an undo read of a long archive, counted in requests to the storage.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { must } from "../../../node/lib/assert.ts";
+import { emptyBytes } from "../../../node/lib/bytes.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { Archive } from "../../../node/tools/archive/format/archive.ts";
+import { names } from "../../../node/tools/archive/format/format.ts";
+import { overviewOf } from "../../../node/tools/archive/read/overview.ts";
+import { findPoint, listingFor } from "../../../node/tools/archive/read/points.ts";
+import { listChanges } from "../../../node/tools/archive/restore/changes.ts";
+import { withReplay } from "../../../node/tools/archive/restore/replay.ts";
+import {
+  type BusyArchiveOptions,
+  segmentIntervalMs,
+  writeBusyArchive,
+} from "../../../node/tools/archive/testing/busy-archive.ts";
+import { isBaseDue } from "../../../node/tools/archive/write/bases.ts";
+import { type File, MemoryStore } from "./storage.ts";
+
+const startMs = Date.UTC(2027, 0, 1);
+/** Without a jump of the clock, segment N has revision N + 2 at this time. */
+const timeOf = (sequence: number) => startMs + sequence * segmentIntervalMs;
+
+async function setUp(
+  t: TestContext,
+  shape: Pick<BusyArchiveOptions, "segmentCount" | "segmentsPerBase" | "jumpsMs">,
+) {
+  const files = new Map<string, File>();
+  await writeBusyArchive({
+    ...shape,
+    startMs,
+    putsPerSegment: 1,
+    directory: scratchDir(t),
+    packed: { compression: "none", encryption: "none" },
+    pack: (bytes) => bytes,
+    write: (name, bytes) => files.set(name, { bytes, modifiedMs: 0 }),
+  });
+  const counts = { requests: 0, roundTrips: 0 };
+  let responses: Promise<void> | undefined;
+  // Concurrent requests share a round trip.
+  const transmit = () => {
+    counts.requests++;
+    responses ??= setImmediate().then(() => {
+      counts.roundTrips++;
+      responses = undefined;
+    });
+    return responses;
+  };
+  const bucket = { files, isVolume: false, isExclusive: true, lockMs: 0, trueMs: () => 0 };
+  const archive = new Archive(new MemoryStore(bucket, transmit));
+  const workspace = () => ({ directory: scratchDir(t), identities: [], onProgress() {} });
+  return {
+    ...{ archive, files, counts, workspace },
+
+    /** Returns the revisions that `archive log` lists. */
+    async log(sinceMs: number, untilMs = Infinity) {
+      const revisions: number[] = [];
+      const filter = { prefix: emptyBytes, sinceMs, untilMs, timeline: undefined };
+      await listChanges({ archive, workspace: workspace() }, filter, ({ revision }) =>
+        revisions.push(revision),
+      );
+      return revisions;
+    },
+  };
+}
+
+test("after a restart, log and undo read only from the base snapshot before their time, and many segments at once", async (t) => {
+  const shape = { segmentCount: 1_500, segmentsPerBase: 400, jumpsMs: new Map([[500, 0]]) };
+  const { archive, counts, workspace, log } = await setUp(t, shape);
+  const listings = t.mock.method(archive, "files");
+  const checkCounts = ({ segments }: { readonly segments: number }) => {
+    const dirs = listings.mock.calls
+      .map((call) => call.arguments[0])
+      .filter((dir) => dir.startsWith("segments"));
+    assert.deepEqual(dirs, [names.dir(1, 1_000), names.dir(1, 2_000)]);
+    assert.ok(counts.requests <= segments + 35 && counts.roundTrips <= 50, JSON.stringify(counts));
+    Object.assign(counts, { requests: 0, roundTrips: 0 });
+    listings.mock.resetCalls();
+  };
+  assert.deepEqual(await log(timeOf(1_498)), [1_500, 1_501, 1_502]);
+  checkCounts({ segments: 300 });
+
+  const target = { kind: "time", timeMs: timeOf(1_498) } as const;
+  const overview = await overviewOf(archive, { from: listingFor(target) });
+  const point = await findPoint(archive, target, { overview });
+  const job = { archive, point, workspace: workspace() };
+  assert.equal(await withReplay(job, ({ store }) => store.currentRevision), 1_500);
+  checkCounts({ segments: 300 });
+});
+
+test("log lists both changes of a time that the clock has shown twice, and fails if one may be lost", async (t) => {
+  const jumpsMs = new Map([[21, -15 * segmentIntervalMs]]);
+  const { files, log } = await setUp(t, { segmentCount: 50, segmentsPerBase: 4, jumpsMs });
+  assert.deepEqual(await log(timeOf(18), timeOf(19)), [20, 21, 35, 36]);
+  assert.deepEqual(await log(timeOf(2), timeOf(3)), [4, 5]);
+  assert.deepEqual(await log(timeOf(34)), [51, 52]);
+  files.delete(names.segment(1, 18));
+  await assert.rejects(log(timeOf(18), timeOf(19)), /0018\.seg is missing/);
+});
+
+test("a base snapshot is due after 4,000 segments, unless it would be large beside them", async (t) => {
+  const { archive } = await setUp(t, { segmentCount: 1, segmentsPerBase: 1, jumpsMs: new Map() });
+  const range = must((await overviewOf(archive)).ranges[0], "it has a range");
+  const tail = must(range.tail, "it has a segment");
+  const { snapshotBytes } = must(range.bases[0], "it has a base snapshot");
+  const isDue = (sequence: number, ratio: number) =>
+    isBaseDue(range, { ...tail, sequence, totalBytes: ratio * snapshotBytes }, Infinity);
+  assert.deepEqual([isDue(3_999, 4), isDue(4_000, 3), isDue(4_000, 4)], [false, false, true]);
+});
