@@ -65,7 +65,7 @@ export class RangeWriter {
   #coveredOffsetMs: number;
   /** The progress that an idle member last reported. It is stored in the head record instead of a segment. */
   #idleTimes = { completeMs: 0, connectedMs: 0 };
-  #lastHeadMs = Number.NEGATIVE_INFINITY;
+  #lastHeadMs: number;
   /** What this writer has last put into the head. */
   #headProgress: Pick<HeadRecord, "base" | "completeMs"> = { base: null, completeMs: 0 };
   #writtenMs: number;
@@ -84,6 +84,9 @@ export class RangeWriter {
     this.#coveredOffsetMs = options.tail.coveredMs;
     this.#tail = options.tail;
     this.#writtenMs = options.time.nowMs();
+    // The first head of a new range comes with its base snapshot.
+    const isNew = options.head === undefined && options.newestBase() === null;
+    this.#lastHeadMs = isNew ? options.time.nowMs() : Number.NEGATIVE_INFINITY;
   }
 
   /** The end of the range. Everything that was committed before its `completeMs` is stored. */
@@ -218,7 +221,7 @@ export class RangeWriter {
     this.#lookedMs = time.nowMs();
     if (takesOver) {
       this.role.takeOver();
-      this.#lastHeadMs = Number.NEGATIVE_INFINITY;
+      if (this.#options.newestBase() !== null) this.#lastHeadMs = Number.NEGATIVE_INFINITY;
     }
     return undefined;
   }
