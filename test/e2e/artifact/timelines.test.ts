@@ -233,7 +233,7 @@ test("a restore refuses a snapshot above its maximum age, and a copy under anoth
   assert.deepEqual([JSON.parse(stdout).restored, readdirSync(host.bucket).length], [true, 2]);
 });
 
-test("a restore from a snapshot that is older than the archive continues the archive only if it is of that timeline", async (t) => {
+test("a restore from a snapshot that is older than the archive has a parent only if it is of that timeline, and does not replace it", async (t) => {
   for (const isRecreated of [false, true]) {
     const host = await hostOf(t);
     const archive = host.newPath();
@@ -245,11 +245,11 @@ test("a restore from a snapshot that is older than the archive continues the arc
     const archiver = startArchiver(t, [archive, host.endpoints]);
     await archiver.printed("stored a base snapshot");
     await host.recreate((flags) => run("snapshot", "bootstrap", host.bucket, "--latest", ...flags));
-    await statusWhen([archive], ({ ranges }) => ranges.at(-1)?.timeline === 2);
+    const { ranges } = await statusWhen([archive], (status) => status.ranges.at(-1)?.timeline === 2);
     await stopArchiver(archiver);
+    assert.equal(ranges.at(-1)?.parentTimeline, isRecreated ? undefined : 1);
     const { verification } = await run("archive", "rehearse", archive);
-    if (isRecreated) assert.match(verification.message, /timeline 2 is not known to replace timeline 1/);
-    else assert.deepEqual([verification.isSound, verification.totalKeys], [true, 1]);
+    assert.match(verification.message, /any of the timelines 1, 2 may hold the newest data/);
   }
 });
 
@@ -270,11 +270,11 @@ test("a restore of a cluster that was recreated with the same IDs does not desce
     await statusWhen([archive], ({ ranges }) => ranges.at(-1)?.timeline === 2);
     await stopArchiver(archiver);
     const { verification } = await run("archive", "rehearse", archive);
-    assert.match(verification.message ?? "it is restored", /timeline 2 is not known to replace timeline 1/);
+    assert.match(verification.message ?? "it is restored", /any of the timelines 1, 2 may hold/);
   }
 });
 
-test("retention keeps a parent timeline that only a snapshot's member IDs and revision suggest", async (t) => {
+test("retention keeps a timeline that only a snapshot's member IDs and revision suggest as its parent", async (t) => {
   const host = await hostOf(t);
   const [archive, saved] = [host.newPath(), host.newPath()];
   await host.recreate();
@@ -289,8 +289,8 @@ test("retention keeps a parent timeline that only a snapshot's member IDs and re
   const first = ownStart(await statusWhen([archive], (status) => ownStart(status) !== undefined));
   const { ranges } = await statusWhen([archive], (status) => ownStart(status) !== first);
   await stopArchiver(archiver);
-  assert.equal(ranges[0]?.timeline, 1);
-  assert.equal((await run("archive", "rehearse", archive)).verification.isSound, true);
+  assert.deepEqual([ranges[0]?.timeline, ranges.at(-1)?.parentTimeline], [1, undefined]);
+  assert.equal((await run("archive", "rehearse", archive, "--timeline=1")).verification.isSound, true);
 });
 
 test("the snapshots of 0.5.0 restore as before, and the upgraded cluster continues their timeline", async (t) => {
