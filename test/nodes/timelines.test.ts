@@ -85,6 +85,8 @@ test("an empty cluster with the same name neither expires nor hides the backups 
   assert.match(await shop.kubectl("get", "events", "--field-selector=type=Warning"), /OtherHistory/);
 
   assert.match(await restore("newest", { latest: { s3 } }), /^SeveralHistories: .*1 key\).*0 keys\)/);
+  // Its Job would go on with further attempts, and check the snapshots of the next test.
+  await shop.kubectl("delete", "elr/newest");
   assert.match(await restore("chosen", { latest: { s3, timeline } }), /^Restored/);
   await shop.ready();
   assert.deepEqual(await shop.keys(), ["order"]);

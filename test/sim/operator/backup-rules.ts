@@ -27,6 +27,21 @@ export function isGood(snapshot: Snapshot): boolean {
   return !isDeleted(snapshot) && conditionOf(snapshot, "Verified")?.status === "True";
 }
 
+/** Within a timeline the revision decides. Otherwise the operator knows only when the other snapshot was due. */
+function isNewer(one: Snapshot, other: Snapshot): boolean {
+  const placeOf = ({ spec, status }: Snapshot) =>
+    status?.timeline && JSON.stringify([status.timeline, spec.destination]);
+  // In the simulation, a snapshot's revision is the second in which it was really taken.
+  const [revision = 0, otherRevision = 0] = [one.status?.revision, other.status?.revision];
+  if (placeOf(one) === undefined) return one.metadata.name > other.metadata.name;
+  if (placeOf(one) === placeOf(other) && revision !== otherRevision) return revision > otherRevision;
+  if (placeOf(one) === placeOf(other)) return one.metadata.name > other.metadata.name;
+  return (
+    revision >= Date.parse(other.metadata.creationTimestamp ?? "") / 1_000 ||
+    one.metadata.name > other.metadata.name
+  );
+}
+
 export class BackupRules {
   readonly #parts: BackupParts;
   /** The last state of each snapshot that has ever existed, by UID. */
@@ -248,7 +263,7 @@ export class BackupRules {
       (one) =>
         isGood(one) &&
         one.metadata.labels?.[labels.schedule] === own?.[labels.schedule] &&
-        one.metadata.name > name,
+        isNewer(one, victim),
     );
     const ageSeconds = (state.world.nowMs() - Date.parse(creationTimestamp)) / 1_000;
     // startedAt is rounded down to a second.

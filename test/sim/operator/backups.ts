@@ -136,9 +136,14 @@ export class Backups {
     };
     const oldSite = () => {
       const id = state.pick(state.timelines.ancestorsOf(this.#world.clusterId()));
-      if (id === undefined) return;
+      if (id === undefined) return void this.restore();
       this.#world.trace(`the old site of cluster ${id} returns, and uploads a snapshot`);
       state.timelines.goOn(id);
+      this.#schedule(state.pick(goodDestinations));
+    };
+    const readOnlyRestore = () => {
+      state.faultEndsMs.set("a restore cannot write its record", untilMs + 60_000);
+      this.restore();
     };
     const lostKeys = () => this.#act("deletes Secret backup-keys", () => api.erase("secrets", "backup-keys"));
     state.pick([
@@ -158,6 +163,8 @@ export class Backups {
       damage,
       lostKeys,
       oldSite,
+      oldSite,
+      readOnlyRestore,
     ])();
   }
 

@@ -19,6 +19,7 @@ test("the operator keeps its four rules in simulated runs that include replaceme
     "Event: VolumeDeleted",
     "Event: MembersUnreachable",
     "Event: CompleteStored",
+    "Event: DataRestored",
     "a serving cluster is restored from a survivor",
     "remedy: correct the spec",
   ])
