@@ -101,6 +101,9 @@ export const snapshotStatus = object(
       ),
     ),
     otherHistories: optional(otherHistories),
+    filesWithoutManifest: optional(
+      int64("Number of older files in the destination that had no manifest, and may be of another timeline."),
+    ),
     damagedSnapshots: optional(damagedSnapshots),
     member: optional(shortString("Name of the member that the snapshot was taken from.")),
     startedAt: optional(dateTime("Time when the snapshot Job was created.")),

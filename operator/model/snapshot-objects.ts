@@ -117,6 +117,8 @@ export interface AgentResult {
   readonly timeline?: string;
   /** The other tips beside the snapshot that was taken. With an error, those that `latest` cannot choose from. */
   readonly timelines?: readonly TimelineSummary[];
+  /** The number of older files beside the snapshot whose timeline is unknown. */
+  readonly filesWithoutManifest?: number;
   /** The backup that was restored or verified. */
   readonly backup?: RestoredData;
   /** The backup was not restored, because it exceeds the maximum age. */
@@ -166,7 +168,8 @@ export function agentResultOf(message: string): AgentResult | undefined {
 type Fields = Readonly<Record<string, unknown>>;
 
 function parseResult(given: Fields): AgentResult {
-  const { error, artifact, endpoint, clusterId, verification, warning, timeline } = given;
+  const { error, artifact, endpoint, clusterId, verification, warning, timeline, filesWithoutManifest } =
+    given;
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
@@ -183,6 +186,7 @@ function parseResult(given: Fields): AgentResult {
     timeline: isId(timeline) ? timeline : undefined,
     // An agent of 0.6.0 reports them as `histories`.
     timelines: parseList(given["timelines"] ?? given["histories"], otherTimelinesMax, parseTimeline),
+    filesWithoutManifest: isCount(filesWithoutManifest) ? filesWithoutManifest : undefined,
     backup: parseBackup(given["backup"]),
     isTooOld: given["isTooOld"] === true || undefined,
     recordError: stringOf(given["recordError"])?.slice(0, 1_024),

@@ -103,19 +103,23 @@ export function snapshotsUpTo(
 }
 
 /**
- * Sorts by time, and then the snapshots of each timeline by revision. That needs an upload that has listed its directory,
- * because only such an upload starts a new timeline when the revision falls.
+ * Sorts by time, but never puts a snapshot before one of its timeline with a lower revision. That needs an upload that has
+ * listed its directory, because only such an upload starts a new timeline when the revision falls.
  */
 function oldestFirst(snapshots: readonly Snapshot[]): readonly Snapshot[] {
-  const sorted = snapshots.toSorted(byTime);
-  const keyOf = (one: Snapshot) => {
-    const isComparable = hasListing(one) && one.status?.timeline && one.status.revision !== undefined;
-    return isComparable ? `${timelineIdOf(one)} ${directoryOf(one)}` : one;
-  };
-  const revisionOf = ({ status }: Snapshot) => status?.revision ?? 0;
-  const byRevision = sorted.toSorted((a, b) => revisionOf(a) - revisionOf(b));
-  const queues = Map.groupBy(byRevision, keyOf);
-  return sorted.map((one) => queues.get(keyOf(one))?.shift() ?? one);
+  const byRevision = snapshots.toSorted(
+    (a, b) => (a.status?.revision ?? 0) - (b.status?.revision ?? 0) || byTime(a, b),
+  );
+  const latestMs = new Map<string | Snapshot, number>();
+  const placed = byRevision.map((snapshot) => {
+    const { timeline, revision } = snapshot.status ?? {};
+    const isComparable = hasListing(snapshot) && timeline !== undefined && revision !== undefined;
+    const key = isComparable ? `${timeline} ${directoryOf(snapshot)}` : snapshot;
+    const timeMs = Math.max(takenMsOf(snapshot), latestMs.get(key) ?? 0);
+    latestMs.set(key, timeMs);
+    return { snapshot, timeMs };
+  });
+  return placed.sort((a, b) => a.timeMs - b.timeMs).map(({ snapshot }) => snapshot);
 }
 
 export function timelineIdOf({ status }: Snapshot): string {

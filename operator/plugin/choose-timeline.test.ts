@@ -61,6 +61,14 @@ test("--latest also knows of a timeline whose objects were lost with the namespa
   assert.deepEqual(latestOf([emptyBesideFiles], "aa").source, { latest });
 });
 
+test("--latest leaves the choice to the restore if the destination has older files without a manifest", () => {
+  const snapshots = [takenFrom("empty", 1, [ownId], { otherHistories: [], filesWithoutManifest: 2 })];
+  const { source, restores } = latestOf(snapshots);
+  assert.deepEqual(source, { latest: { pvc: { claimName: "empty" } } });
+  assert.match(restores, /^snapshot empty, .* 2 older files of an unknown timeline/);
+  assert.deepEqual(latestOf(snapshots, ownId).source, { snapshotRef: { name: "empty" } });
+});
+
 test("--timeline takes the timeline that has replaced the one that it names", () => {
   const child = takenFrom("child", 30, ["bb", "aa"], { timeline: "bb" });
   assert.deepEqual(latestOf([full, child, empty], "aa").source, { snapshotRef: { name: "child" } });

@@ -154,14 +154,20 @@ function latestPlan(wanted: string | undefined, current: CurrentState): Plan {
   if (snapshot === undefined)
     throw new Error(`cluster ${cluster.metadata.name} has neither a verified snapshot nor a recovery window`);
   const restoredId = chosen.isOwn ? finishedRestoreOf(cluster)?.clusterId : undefined;
-  if (restoredId === undefined || snapshot.status?.clusterId === restoredId)
-    return snapshotPlan(snapshot.metadata.name, current);
-  // This snapshot may have the very state that the restore has discarded. The storage has the record of that.
-  return {
-    source: latestBeside(snapshot, wanted),
-    restores: `the latest state in the destination of ${snapshot.metadata.name}, which has no snapshot from after the last restore`,
-    loses: "every write since the last restore",
-  };
+  // Such a snapshot may have the very state that the restore has discarded. The storage has the record of that.
+  if (restoredId !== undefined && snapshot.status?.clusterId !== restoredId) {
+    return {
+      source: latestBeside(snapshot, wanted),
+      restores: `the latest state in the destination of ${snapshot.metadata.name}, which has no snapshot from after the last restore`,
+      loses: "every write since the last restore",
+    };
+  }
+  const plan = snapshotPlan(snapshot.metadata.name, current);
+  const count = snapshot.status?.filesWithoutManifest;
+  if (wanted !== undefined || count === undefined) return plan;
+  // The restore sees whether these files are still there, and then asks.
+  const caveat = `unless the restore finds ${countText(count, "older file")} of an unknown timeline`;
+  return { ...plan, source: latestBeside(snapshot), restores: `${plan.restores}, ${caveat}` };
 }
 
 function timelinePlan(timeline: number, { cluster, nowMs }: CurrentState): Plan {

@@ -205,7 +205,7 @@ function runningCondition(obstacle: Problem | undefined): ConditionUpdate {
 }
 
 function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResult): Partial<SnapshotStatus> {
-  const { artifact, endpoint, verification, reused, timelines, damaged } = result;
+  const { artifact, endpoint, verification, reused, timelines, damaged, filesWithoutManifest } = result;
   const uri = reused === undefined ? uriOf(snapshot) : uriOf(snapshot).replace(/[^/]+$/, () => reused.name);
   const verifiedContent = verification?.isSound === true ? verification : undefined;
   const member = endpoint === undefined ? undefined : /^https?:\/\/([^.:/]+)/.exec(endpoint)?.[1];
@@ -214,7 +214,7 @@ function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResu
     phase: verifiedContent === undefined ? "Failed" : "Succeeded",
     ...(artifact === undefined ? {} : { artifact: { uri, ...artifact } }),
     ...(reused === undefined ? {} : { startedAt: secondTime(Date.parse(reused.takenAt) || nowMs) }),
-    ...definedOf({ member, otherHistories: timelines }),
+    ...definedOf({ member, otherHistories: timelines, filesWithoutManifest }),
     // The agent has listed the destination at some time after the snapshot started.
     ...(damaged && {
       damagedSnapshots: { files: damaged, foundAt: snapshot.status?.startedAt ?? secondTime(nowMs) },

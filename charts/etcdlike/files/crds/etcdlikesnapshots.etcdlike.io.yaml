@@ -463,6 +463,11 @@ spec:
                       - id
                       - snapshots
                       - takenAt
+                filesWithoutManifest:
+                  type: integer
+                  format: int64
+                  description: Number of older files in the destination that had no manifest, and may be of another timeline.
+                  minimum: 0
                 damagedSnapshots:
                   type: object
                   description: Snapshot files that were found damaged. Their EtcdLikeSnapshots no longer count as verified.
