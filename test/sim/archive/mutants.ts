@@ -47,6 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a backup belongs to the last timeline with its member IDs",
+    seedsMax: 10_000,
     breaks: "rule 1",
     file: "write/restored-member.ts",
     from: "return another === undefined ? only : undefined;",
@@ -61,6 +62,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a restore replaces its siblings",
+    seedsMax: 10_000,
     breaks: "rule 1",
     file: "write/restored-member.ts",
     from: "...stopped, ",
