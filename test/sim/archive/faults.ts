@@ -191,6 +191,11 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
       if (standby === undefined) return;
       standby.pausedUntilMs = env.trueMs + env.windowMs + 2 * env.baseIntervalMs;
       undoAfter(context, standby.pausedUntilMs - env.trueMs, () => {});
+      // The pause usually outlasts the faults, and with them the checks of each archiver's health.
+      env.after(standby.pausedUntilMs - env.trueMs + 10_000, () => {
+        if (standby.process?.archiver.state.lastDamageMs !== undefined && context.model.lossMs < 0)
+          env.fail("rule 5", `${standby.name} reports damage, but nothing was lost`);
+      });
     });
   },
   "the archiver is killed": ({ env, host }) =>
