@@ -438,7 +438,11 @@ export class RangeWriter {
       this.#followHead(head);
     } catch {
       // Object Lock may forbid the overwrite. Store the times in an empty segment instead; that write reports failures.
-      this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
+      if (completeMs <= this.#tail.completeMs) return;
+      // Another writer's times are in such segments too, so the head has not shown it.
+      const next = await this.#read(sequence + 1);
+      if (next === undefined) this.#isNextUrgent = true;
+      else this.role.noteWrite(next.header.writerId);
     }
   }
 }

@@ -209,7 +209,7 @@ async function checkRegularly(context: Context): Promise<string> {
     if (ranges.some((one) => !known.has(one.record.id))) return "another archiver has started a range";
     if (range === undefined) continue;
     if (!writer.role.isStandby && writer.isIdle && range.lastSequence > writer.tail.sequence)
-      return "another archiver has added segments";
+      writer.role.noteWrite(range.tail?.writerId);
     if (range.bases.length > 0 && range.lastSequence < sequence) return "the last segment is lost";
     // An archiver with a doubtful clock leaves the archive to another one, and starts a trusted period as soon as it can.
     const isDoubtful = usesHostClock && (period?.skewMs ?? 0) !== 0;
