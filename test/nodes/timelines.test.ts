@@ -7,11 +7,12 @@ import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { list } from "./api.ts";
 import { ClusterUnderTest } from "./cluster-under-test.ts";
-import { kubectl } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 
 const shop = new ClusterUnderTest(namespace, "shop");
+const till = new ClusterUnderTest(namespace, "till");
+const drill = new ClusterUnderTest(`${namespace}-drill`, till.name);
 const clusterRef = { name: shop.name };
 const small = { replicas: 1, storage: { size: "1Gi", reclaimPolicy: "Delete" } };
 let minio: Minio;
@@ -19,7 +20,7 @@ let s3: object;
 
 before(async () => {
   minio = await startMinio(gatewayOf("ipv4"));
-  await installOperator();
+  await installOperator([drill.namespace]);
   s3 = await shop.useBucket(minio);
 });
 after(() => minio?.stop());
@@ -153,8 +154,6 @@ test("one manifest with a continuous archive starts empty, and restores every wr
   }
 });
 
-const till = new ClusterUnderTest(namespace, "till");
-
 /** Applies the manifests of a cluster and its schedule, which is not due during the test. */
 async function applyTill(more: object = {}): Promise<void> {
   const restoreFrom = { ifNoBackup: "StartEmpty", latest: { s3 }, ...more };
@@ -213,8 +212,6 @@ test("one manifest recovers twice without a person, after two restores in place 
 });
 
 test("a namesake in another namespace must name the cluster, and its drill writes nothing", async () => {
-  const drill = new ClusterUnderTest("drill", till.name);
-  await kubectl("create", "namespace", drill.namespace);
   await drill.useBucket(minio);
   const before = await minio.versions();
   const applyDrill = (latest: object) =>
@@ -226,7 +223,7 @@ test("a namesake in another namespace must name the cluster, and its drill write
   await drill.ready();
   assert.deepEqual(await drill.keys(), ["order"]);
   assert.deepEqual(await minio.versions(), before);
-  await kubectl("delete", "namespace", drill.namespace);
+  await deleteCluster(drill);
 });
 
 test("a cluster waits with a backup that is too old, until the limit is raised", async () => {
