@@ -328,7 +328,7 @@ async function claimBase(
   const turnMs = Math.min(baseTurn.minMs + bytes / baseTurn.bytesPerMs, last ? intervalMs / 4 : Infinity);
   const dueMs = time.nowMs();
   // An outage of the storage does not count as waiting, or all turns would begin when it ends.
-  for (let waitedMs = 0; ;) {
+  for (let waitedMs = 0, hasYielded = false; ;) {
     await context.withRetry(() => context.refresh("end"));
     if (!isDue()) {
       // The read-back of the other's base snapshot needs this listing.
@@ -344,7 +344,9 @@ async function claimBase(
     // The flush makes this archiver the writer. Of two that try it together, the later one finds the other's segment.
     const { rivalCount } = role;
     const tail = await writer.flush();
-    if (role.rivalCount === rivalCount) return tail;
+    // It yields only once, because the other may be yielding too.
+    if (role.rivalCount === rivalCount || hasYielded) return tail;
+    hasYielded = true;
   }
 }
 
