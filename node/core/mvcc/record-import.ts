@@ -88,18 +88,24 @@ export class RecordImport {
    * value.
    */
   bump(amount: number): Revision {
-    const revision = writeBump(this.#backend, this.#revision, amount);
+    const revision = writeBump(this.#backend, this.#revision, amount, "member");
     this.index(recordKey(revision, 0, false), emptyBytes);
     this.#revision = revision;
     return revision;
   }
 }
 
+/**
+ * Members that are restored one by one need the same record as etcdutl writes, which is a put of the empty key. A snapshot file
+ * gets a deletion instead, because `etcdutl snapshot status` would count that put as a key.
+ */
+export type BumpTarget = "member" | "file";
+
 /** Writes the records of a bump into etcd's buckets, without the key index. Returns the new revision. */
-export function writeBump(backend: Backend, from: Revision, amount: number): Revision {
+export function writeBump(backend: Backend, from: Revision, amount: number, target: BumpTarget): Revision {
   const revision = from + amount;
   if (revision >= revisionMax) throw new Error(`revision ${from} + ${amount} is above 2^53`);
-  backend.put("key", recordKey(revision, 0, false), emptyBytes);
+  backend.put("key", recordKey(revision, 0, target === "file"), emptyBytes);
   backend.put("meta", utf8(metaKeys.scheduledCompaction), revisionValue(revision));
   return revision;
 }

@@ -65,7 +65,7 @@ export async function writeSnapshot(
       throw new Error("the user root is lost: set a new password with --root-password-file");
     if (!isRestored && password !== undefined && !setRootPassword(backend, await hashRootPassword(password)))
       log.warn("the snapshot has no user root, so no password was set");
-    if (!isRestored && bumpRevision > 0) writeBump(backend, store.currentRevision, bumpRevision);
+    if (!isRestored && bumpRevision > 0) writeBump(backend, store.currentRevision, bumpRevision, "file");
     dropAlarms(backend, log);
     if (!isRestored) log.info(canStartText(report.findings?.etcdReleases ?? []));
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(backend, file));

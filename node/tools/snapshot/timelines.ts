@@ -17,7 +17,7 @@ import {
   type SnapshotFilter,
 } from "./catalog.ts";
 import { directoriesOf, directoryIdsOf, hasOtherDirectory, lineageIdOf } from "./descent.ts";
-import { lacksHistory } from "./legacy.ts";
+import { lacksIds } from "./legacy.ts";
 import type { Descent, Identity, Manifest } from "./manifest.ts";
 import type { RestoreRecord } from "./restore-record.ts";
 
@@ -243,7 +243,7 @@ function claimedIdsOf({ snapshots, record, isRewound, uniqueIds }: Group): reado
   const ids = [
     ...[...manifests, record].flatMap((one) => one?.timeline ?? []),
     ...(isRewound ? [] : uniqueIds),
-    ...manifests.flatMap((one) => (lacksHistory(one) ? (one.clusterId ?? []) : [])),
+    ...manifests.flatMap((one) => (lacksIds(one) ? (one.clusterId ?? []) : [])),
     ...manifests.flatMap((one) => [fileIdOf(one), lineageIdOf(one.sha256)]),
   ];
   return [...new Set(ids)];
@@ -274,7 +274,7 @@ function fileIdOf({ sha256, takenAt }: Manifest): string {
 /** Returns the IDs of the snapshot's cluster and of those that it descends from. It is never empty. */
 export function lineageOf(manifest: Manifest): Lineage {
   const { clusterId, lineage = [], members = [] } = manifest;
-  if (clusterId !== undefined && lacksHistory(manifest)) return [clusterId];
+  if (clusterId !== undefined && lacksIds(manifest)) return [clusterId];
   if (hasUniqueClusterId(manifest)) return lineage;
   const directories = directoryIdsOf(members);
   return joinLineages(directories.length > 0 ? directories : [fileIdOf(manifest)], lineage);

@@ -28,7 +28,7 @@ import { ancestryOf } from "../restore/ancestry.ts";
 import { rehearse } from "../restore/rehearse.ts";
 import type { RestoreJob, Workspace } from "../restore/replay.ts";
 import {
-  type NewHistory,
+  type NewTimeline,
   type RestoredState,
   type RestoreResult,
   restoreJobOf,
@@ -188,7 +188,7 @@ function checkCommonTarget(
 async function restoreToFile(
   job: RestoreJob,
   { out, sharing }: { readonly out: string; readonly sharing: Sharing },
-  history: NewHistory,
+  history: NewTimeline,
 ): Promise<RestoreResult> {
   const { path, ...result } = await restoreToSnapshot(job, history);
   if (await new FileStore(out, sharing).write(createReadStream(path, { highWaterMark: 1 << 20 })))
@@ -199,7 +199,7 @@ async function restoreToFile(
 async function restoreForEtcdlike(
   job: RestoreJob,
   options: Omit<RestoreOptions, "path">,
-  { ancestry, startOf }: NewHistory,
+  { ancestry, startOf }: NewTimeline,
 ): Promise<RestoreResult> {
   const { path, ...result } = await restoreToSnapshot(job);
   await restoreSnapshot({ ...options, path, ...ancestry, ...(await startOf(result)), layout: "etcdlike" });

@@ -12,7 +12,7 @@ import { hashRootPassword, setRootPassword } from "../../datadir/root-password.t
 import { createDataDir, firstStateOf, type RestoreOptions } from "../../datadir/snapshot-restore.ts";
 import type { Overview } from "../read/overview.ts";
 import { type RestoreJob, withReplay } from "./replay.ts";
-import { type NewHistory, prepareStore, type RestoreResult, resultOf } from "./restore.ts";
+import { type NewTimeline, prepareStore, type RestoreResult, resultOf } from "./restore.ts";
 
 /** Whether any part of the archive was read from etcd, which cannot start on etcdlike's layout. */
 export function hasEtcdSource({ ranges }: Overview): boolean {
@@ -23,7 +23,7 @@ export function hasEtcdSource({ ranges }: Overview): boolean {
 export function restoreForEtcd(
   job: RestoreJob,
   options: Omit<RestoreOptions, "path">,
-  history: NewHistory,
+  history: NewTimeline,
 ): Promise<RestoreResult> {
   const { rootPassword, log } = options;
   return withReplay(job, async (replay) => {
@@ -33,7 +33,7 @@ export function restoreForEtcd(
     const result = resultOf(replay, job.point);
     const start = await history.startOf(result);
     await createDataDir({ ...options, ...start }, async (memberDir, cluster) => {
-      const origin = prepareStore(replay, history, start);
+      const origin = prepareStore(replay, history, start, "member");
       if (rootPassword !== undefined && !setRootPassword(backend, await hashRootPassword(rootPassword)))
         log.warn("the archive has no user root, so no password was set");
       clear(backend, "members");

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { etcdReleasesFor } from "../../../core/membership/etcd-releases.ts";
 import type { HashKv } from "../../../core/mvcc/hash-kv.ts";
-import { writeBump } from "../../../core/mvcc/record-import.ts";
+import { type BumpTarget, writeBump } from "../../../core/mvcc/record-import.ts";
 import type { Store } from "../../../core/mvcc/store.ts";
 import { StoreMetadata } from "../../../datadir/store-metadata.ts";
 import { assert, must } from "../../../lib/assert.ts";
@@ -42,7 +42,7 @@ export interface RestoreResult extends RestoredState {
   readonly etcdReleases: readonly string[];
 }
 
-export interface NewHistory {
+export interface NewTimeline {
   readonly ancestry: Ancestry;
   /** Called once, after the replay and before any output exists. */
   readonly startOf: (state: RestoredState) => Promise<Start>;
@@ -70,7 +70,7 @@ export async function restoreJobOf(
  */
 export async function restoreToSnapshot(
   job: RestoreJob,
-  standalone?: NewHistory,
+  standalone?: NewTimeline,
 ): Promise<RestoreResult & { readonly path: string; readonly index: number; readonly totalKeys: number }> {
   const { directory, onProgress } = job.workspace;
   const path = join(directory, "snapshot.db");
@@ -82,7 +82,7 @@ export async function restoreToSnapshot(
       index: replay.index,
       totalKeys: keyCountOf(replay.store),
     };
-    if (standalone !== undefined) prepareStore(replay, standalone, await standalone.startOf(result));
+    if (standalone !== undefined) prepareStore(replay, standalone, await standalone.startOf(result), "file");
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
     return result;
   });
@@ -138,8 +138,9 @@ export function resultOf(replay: Replay, point: Point): RestoreResult {
 /** Turns the replay's backend into the store of a new cluster, and returns its origin. `replay.store` is then out of date. */
 export function prepareStore(
   { backend, memberIds, index, store: { currentRevision: revision } }: Replay,
-  { ancestry, log }: NewHistory,
+  { ancestry, log }: NewTimeline,
   { startRevision }: Start,
+  target: BumpTarget,
 ): Origin {
   const origin = newOrigin({
     members: [...memberIds].map(hexId),
@@ -149,7 +150,7 @@ export function prepareStore(
   });
   storeOrigin(backend, origin);
   dropAlarms(backend, log);
-  if (startRevision > revision) writeBump(backend, revision, startRevision - revision);
+  if (startRevision > revision) writeBump(backend, revision, startRevision - revision, target);
   return origin;
 }
 
