@@ -118,11 +118,14 @@ export class FileStore implements ArtifactStore {
   }
 
   async *read(): AsyncGenerator<Uint8Array> {
-    if (!(await this.exists())) throw new MissingArtifact(this.#path);
+    const found = await statIfExists(this.#path);
+    if (found === undefined) throw new MissingArtifact(this.#path);
     try {
       // Reject an outdated etcd member/snap/db here, because a copy of it can no longer be recognized as outdated.
       rejectStaleFile(this.#path);
-      yield* createReadStream(this.#path, { highWaterMark: blockBytes });
+      // Most files are manifests and segments, for which a whole block would cost more than the read.
+      const highWaterMark = found.isFile() ? Math.min(blockBytes, found.size + 1) : blockBytes;
+      yield* createReadStream(this.#path, { highWaterMark });
     } catch (cause) {
       // Retention may have deleted the file meanwhile.
       if ((await statIfExists(this.#path)) === undefined) throw new MissingArtifact(this.#path, { cause });

@@ -132,7 +132,7 @@ function continuedGroupOf(groups: readonly Group[], entry: Entry, revision: numb
 /** Returns the timeline that a cluster with this identity has last written, if there is one. */
 export function lastTimelineWithIdsOf({ timelines }: SnapshotTree, entry: Identity) {
   const sequenceOf = ({ snapshots }: SnapshotTimeline) =>
-    Math.max(0, ...snapshots.map(({ position }) => position[1] ?? 0));
+    snapshots.reduce((highest, { position }) => Math.max(highest, position[1] ?? 0), 0);
   const sorted = timelines.toSorted((a, b) => sequenceOf(a) - sequenceOf(b));
   const group = lastGroupWithIdsOf(
     sorted.map((one) => one.group),
