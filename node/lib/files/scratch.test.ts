@@ -103,3 +103,9 @@ test("another user's directory is kept", (t) => {
   removeAbandonedScratch(parent, uid);
   assert.ok(!existsSync(path));
 });
+
+test("a host whose clock is days ahead of the file system's keeps its new directory", (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 100 * 3_600_000 });
+  using scratch = createScratchDir(scratchDir(t));
+  assert.ok(existsSync(scratch.path));
+});

@@ -76,8 +76,10 @@ export function createScratchDir(parent: string): ScratchDir {
   stack.use(onExit(remove));
   ensurePrivateDir(path);
   stack.defer(remove);
-  // The owner of a new file need not be this process's user, as on an NFS share that squashes root.
-  removeAbandonedScratch(parent, statSync(path).uid);
+  // The owner of a new file need not be this process's user, as on an NFS share that squashes root. Nor need the file system have
+  // this host's clock.
+  const { uid, mtimeMs } = statSync(path);
+  removeAbandonedScratch(parent, uid, mtimeMs);
   writePrivateFile(join(path, lockName), "");
   lock = tryLock(path);
   if (lock instanceof DatabaseSync) writePrivateFile(scopeFileOf(path), "");
@@ -91,12 +93,12 @@ export function isScratchName(name: string): boolean {
 }
 
 /** Removes the scratch directories in `parent` that killed processes of this user have left, where that is permitted. */
-export function removeAbandonedScratch(parent: string, uid = process.getuid?.()): void {
+export function removeAbandonedScratch(parent: string, uid = process.getuid?.(), nowMs = Date.now()): void {
   for (const path of scratchDirsIn(parent)) {
     try {
       const stat = lstatSync(path);
       if (!stat.isDirectory() || stat.uid !== (uid ?? stat.uid)) continue;
-      const isIdle = Date.now() - stat.mtimeMs > abandonedAfterMs;
+      const isIdle = nowMs - stat.mtimeMs > abandonedAfterMs;
       if (!isIdle && !existsSync(scopeFileOf(path))) continue;
       const state = lockStateOf(path);
       if (state === "free" || (state === "unknown" && isIdle)) removeDir(path);
