@@ -46,7 +46,7 @@ export const identityFields = {
   restoredFrom: v.exactOptional(v.unknown()),
   /** Absent before 0.7.0, and if the upload could not list its folder. So are `position` and `descent`. */
   timeline: v.exactOptional(timelineId),
-  /** The timeline began when the revision fell, so the one before it has the same IDs. */
+  /** The timeline began when the log was seen not to continue, so the one before it has the same IDs. */
   isRewound: v.exactOptional(v.literal(true)),
   /** When the snapshot was requested, in RFC 3339. */
   takenAt: time,

@@ -8,38 +8,46 @@ import type { Backup } from "../../wire/rpc.ts";
 import { lineageIdOf } from "./descent.ts";
 import type { Descent, Identity, Manifest } from "./manifest.ts";
 import {
+  canFollow,
   endOf,
+  hasUniqueClusterId,
+  type LogState,
   lastTimelineWithIdsOf,
+  logStateOf,
   revisionOf,
   type SnapshotTimeline,
   type SnapshotTree,
-  uniqueIdsOf,
 } from "./timelines.ts";
 
 export type Placement = Pick<Manifest, "timeline" | "isRewound" | "position" | "descent">;
 
 export interface Upload {
   readonly identity: Identity;
-  /** The cluster's revision, after the folder was listed and before the snapshot was taken. */
-  readonly revision: number;
+  /** The folder's URI. */
+  readonly folder: string;
+  /** The cluster's state, after the folder was listed and before the snapshot was taken. */
+  readonly state: LogState;
   /** What a member's data directory records about its restore. */
   readonly backup: Backup | undefined;
 }
 
-export function placeSnapshot(tree: SnapshotTree, { identity, revision, backup }: Upload): Placement {
+export function placeSnapshot(tree: SnapshotTree, upload: Upload): Placement {
+  const { identity, state } = upload;
   const sequences = tree.timelines.flatMap(({ snapshots }) =>
     snapshots.map(({ position }) => position[1] ?? 0),
   );
-  const position = [revision, sequences.reduce((a, b) => Math.max(a, b), 0) + 1] as const;
+  const position = [state.revision, sequences.reduce((a, b) => Math.max(a, b), 0) + 1] as const;
   const own = lastTimelineWithIdsOf(tree, identity);
   const newest = own?.snapshots.at(-1);
   if (own === undefined || newest === undefined) {
-    const descent = completedDescentOf(tree, { identity, revision, backup }, own);
-    const timeline = own?.id ?? uniqueIdsOf(identity)[0] ?? newIdOf(tree, identity.clusterId ?? "");
+    const descent = completedDescentOf(tree, upload, own);
+    const timeline =
+      own?.id ?? (hasUniqueClusterId(identity) ? identity.clusterId : undefined) ?? newIdOf(tree, upload);
     return { timeline, position, ...fieldOf(descent) };
   }
-  // An etcd that was created again, or an old copy of a data directory, has the IDs of a timeline that it does not continue.
-  if (revision < revisionOf(newest)) return { timeline: newIdOf(tree, own.id), isRewound: true, position };
+  // An etcd that was created again or restored, or an old copy of a data directory, has the IDs of a timeline that it does not continue.
+  if (!canFollow(state, logStateOf(newest.manifest) ?? { revision: revisionOf(newest) }))
+    return { timeline: newIdOf(tree, upload), isRewound: true, position };
   const { id, parent, replaces, group } = own;
   const descent = { ...(parent && { parent }), replaces };
   return { timeline: id, ...(group.isRewound && { isRewound: true }), position, ...fieldOf(descent) };
@@ -49,9 +57,11 @@ function fieldOf(descent: Descent): Pick<Placement, "descent"> {
   return descent.replaces.length === 0 ? {} : { descent };
 }
 
-/** Uploads that run at the same time arrive at the same ID. */
-function newIdOf({ timelines }: SnapshotTree, seed: string): string {
-  return lineageIdOf(hash("sha256", [seed, ...timelines.map(({ id }) => id)].join(" ")));
+/** Uploads that run at the same time arrive at the same ID. One to another folder has seen nothing of this one, and must not. */
+function newIdOf({ timelines }: SnapshotTree, { folder, identity: { clusterId, members } }: Upload): string {
+  return lineageIdOf(
+    hash("sha256", JSON.stringify([folder, clusterId, members, timelines.map(({ id }) => id)])),
+  );
 }
 
 /** Returns the descent for a timeline's first snapshot. `recorded` is the timeline if its restore has left a record. */

@@ -78,6 +78,13 @@ const cases: readonly (readonly [what: string, timelines: string, ...manifests: 
   ["a restore that only fits a timeline", "a b", host("1:d1", 5), host("1:d3", 5, { restoredFrom })],
   ["an etcd", "ab", host("1", 5), host("1", 9)],
   ["an etcd that was recreated", "a b", host("1", 5), host("1", 1)],
+  [
+    "an etcd that etcdutl has restored after it was recreated",
+    "a b c",
+    host("1", 11),
+    host("1", 1),
+    host("1", 13, { index: 6 }),
+  ],
   ["an etcd that etcdlike has taken over", "ab", host("1", 5), host("1:d1", 9)],
   [
     "an etcd that etcdlike has restored with the same flags",

@@ -2,7 +2,7 @@
 // proves a timeline, because a cluster that is created again with the same flags has both. A snapshot continues a timeline if
 //
 // - its upload has recorded that timeline; or
-// - it has the same IDs, no other data directory, no other restore and no lower revision.
+// - it has the same IDs, no other data directory, no other restore, and a state that can follow the timeline's.
 //
 // The functions are pure.
 
@@ -54,9 +54,9 @@ interface Group {
   /** Every entry of the manifests' `members`, and each member's ID alone. */
   readonly members: Set<string>;
   readonly ancestors: Set<string>;
-  /** The time and the revision of the last manifest. */
+  /** The time and the state of the last manifest. */
   lastMs: number;
-  revision: number;
+  state: LogState;
 }
 
 /** Returns the timelines in the order in which they began. Snapshots that the filter excludes do not count. */
@@ -86,12 +86,12 @@ export function endOf(snapshots: readonly PlacedSnapshot[]): Position {
 function groupsOf({ snapshots, restores }: Folder): readonly Group[] {
   const groups: Group[] = [];
   const byRecordedId = new Map<string | undefined, Group>();
-  const groupOf = (entry: Entry, revision: number | undefined): Group => {
-    const found = byRecordedId.get(entry.timeline) ?? continuedGroupOf(groups, entry, revision);
+  const groupOf = (entry: Entry, state: LogState | undefined): Group => {
+    const found = byRecordedId.get(entry.timeline) ?? continuedGroupOf(groups, entry, state);
     const group = found ?? newGroup();
     if (found === undefined) groups.push(group);
     if (entry.timeline !== undefined) byRecordedId.set(entry.timeline, group);
-    extend(group, entry, revision);
+    extend(group, entry, state);
     return group;
   };
   const entries = [
@@ -103,10 +103,10 @@ function groupsOf({ snapshots, restores }: Folder): readonly Group[] {
     })),
   ].sort((a, b) => Date.parse(a.identity.takenAt) - Date.parse(b.identity.takenAt));
   for (const { identity, record, snapshot } of entries) {
-    const group = groupOf(identity, snapshot?.manifest.revision ?? snapshot?.manifest.position?.[0]);
+    const group = groupOf(identity, snapshot && logStateOf(snapshot.manifest));
     group.record ??= record;
     if (snapshot === undefined) continue;
-    const position = [...(snapshot.manifest.position ?? [group.revision, 0]), group.lastMs];
+    const position = [...(snapshot.manifest.position ?? [group.state.revision, 0]), group.lastMs];
     group.snapshots.push({ ...snapshot, position });
   }
   return groups;
@@ -117,14 +117,30 @@ export function revisionOf({ manifest, position }: PlacedSnapshot): number {
   return manifest.revision ?? position[0] ?? 0;
 }
 
+export interface LogState {
+  readonly revision: number;
+  /** The Raft index, if it is known. */
+  readonly index?: number | undefined;
+}
+
+export function logStateOf({ revision, index, position }: Manifest): LogState | undefined {
+  return revision === undefined ? position && { revision: position[0] } : { revision, index };
+}
+
+/** Each Raft entry adds at most one revision. A restore by etcdutl keeps the revision and resets the index. */
+export function canFollow(later: LogState, earlier: LogState): boolean {
+  const revisions = later.revision - earlier.revision;
+  return revisions >= 0 && revisions <= (later.index ?? Infinity) - (earlier.index ?? -Infinity);
+}
+
 /** The rule for an entry whose upload could not see its timeline, or that is the first with its recorded ID. */
-function continuedGroupOf(groups: readonly Group[], entry: Entry, revision: number | undefined) {
+function continuedGroupOf(groups: readonly Group[], entry: Entry, state: LogState | undefined) {
   if (entry.isRewound) return undefined;
   const group = lastGroupWithIdsOf(
     groups.filter(({ isRewound }) => !isRewound || entry.timeline === undefined),
     entry,
   );
-  if (group === undefined || revision === undefined || revision >= group.revision) return group;
+  if (group === undefined || state === undefined || canFollow(state, group.state)) return group;
   const isConcurrent = Date.parse(entry.takenAt) - group.lastMs < concurrentMs;
   return isConcurrent && sharesUniqueId(group, entry) ? group : undefined;
 }
@@ -177,15 +193,15 @@ function newGroup(): Group {
     members: new Set(),
     ancestors: new Set(),
     lastMs: 0,
-    revision: 0,
+    state: { revision: 0 },
   };
 }
 
-function extend(group: Group, entry: Entry, revision: number | undefined): void {
+function extend(group: Group, entry: Entry, state: LogState | undefined): void {
   group.isRewound ||= entry.isRewound === true;
   group.clusterId ??= entry.clusterId;
   group.lastMs = Date.parse(entry.takenAt);
-  group.revision = revision ?? group.revision;
+  group.state = state ?? group.state;
   for (const id of uniqueIdsOf(entry)) group.uniqueIds.add(id);
   for (const id of ancestorsOf(entry)) group.ancestors.add(id);
   for (const member of [...memberIdsOf(entry), ...(entry.members ?? [])]) group.members.add(member);
@@ -195,12 +211,12 @@ function memberIdsOf({ members = [] }: Identity): readonly string[] {
   return members.map((member) => member.split(":")[0] ?? "");
 }
 
-function hasUniqueClusterId({ clusterId, lineage = [] }: Identity): boolean {
+export function hasUniqueClusterId({ clusterId, lineage = [] }: Identity): boolean {
   return clusterId !== undefined && lineage[0] === clusterId;
 }
 
 /** Returns the IDs that no other cluster has: those of data directories, and a cluster ID that the operator has chosen. */
-export function uniqueIdsOf(entry: Identity): readonly string[] {
+function uniqueIdsOf(entry: Identity): readonly string[] {
   const clusterIds = hasUniqueClusterId(entry) ? (entry.lineage ?? []).slice(0, 1) : [];
   return [...clusterIds, ...directoryIdsOf(entry.members ?? [])];
 }

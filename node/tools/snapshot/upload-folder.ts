@@ -2,7 +2,7 @@
 
 import type { Logger } from "../../lib/log.ts";
 import { openStore, splitLocation } from "../object-store/location.ts";
-import { type ArtifactLocation, type ArtifactStore, StoreError } from "../object-store/store.ts";
+import { type ArtifactLocation, type ArtifactStore, StoreError, uriOf } from "../object-store/store.ts";
 import { type Folder, listFolder } from "./catalog.ts";
 import { type Placement, placeSnapshot, type Upload } from "./placement.ts";
 import type { Provenance } from "./provenance.ts";
@@ -13,13 +13,15 @@ import { lineageOf, timelinesOf } from "./timelines.ts";
 
 export class UploadFolder {
   readonly #dir: ArtifactStore;
+  readonly #uri: string;
   readonly #name: string;
   readonly #log: Logger;
   #before: Folder | undefined;
   #timeline: string | undefined;
 
-  private constructor(dir: ArtifactStore, name: string, log: Logger) {
+  private constructor(dir: ArtifactStore, uri: string, name: string, log: Logger) {
     this.#dir = dir;
+    this.#uri = uri;
     this.#name = name;
     this.#log = log;
   }
@@ -27,15 +29,19 @@ export class UploadFolder {
   /** Call this before the snapshot is taken, so that everything in the listing is older. */
   static async list(file: ArtifactLocation, log: Logger): Promise<UploadFolder> {
     const [dir, name] = splitLocation(file);
-    const folder = new UploadFolder(await openStore(dir), name, log);
+    const folder = new UploadFolder(await openStore(dir), uriOf(dir), name, log);
     folder.#before = await folder.#list();
     return folder;
   }
 
   /** Adds the snapshot's timeline to the fields of its manifest. */
-  place(provenance: Provenance, upload: Omit<Upload, "identity">): Provenance & Placement {
+  place(provenance: Provenance, upload: Omit<Upload, "identity" | "folder">): Provenance & Placement {
     if (this.#before === undefined) return provenance;
-    const placement = placeSnapshot(timelinesOf(this.#before), { ...upload, identity: provenance });
+    const placement = placeSnapshot(timelinesOf(this.#before), {
+      ...upload,
+      identity: provenance,
+      folder: this.#uri,
+    });
     this.#timeline = placement.timeline;
     return { ...provenance, ...placement };
   }

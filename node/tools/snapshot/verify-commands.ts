@@ -216,7 +216,7 @@ async function runUpload(context: Context): Promise<Result> {
     member === undefined
       ? provenanceOfExistingFile(verdict, reports, declared)
       : folder.place(provenanceOf(member.clusterId, reports, declared), {
-          revision: member.revision,
+          state: { revision: member.revision, index: member.raftIndex },
           backup: backupOf(member.clusterId, reports),
         });
   const warning = await record(context, store, { digest, verdict, provenance, takenMs });

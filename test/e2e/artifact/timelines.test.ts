@@ -152,7 +152,21 @@ test("an etcd that etcdutl restores has no parent, so latest asks", async (t) =>
   );
   await host.put("k");
   await host.upload("restored.db");
-  assert.match(await host.latest(), /any of 2 timelines.*10 keys.*11 keys/);
+  assert.match(await host.latest(), /any of 3 timelines.*10 keys.*0 keys.*11 keys/);
+});
+
+test("the snapshots in dated folders are one timeline, until etcdutl restores an earlier one", async (t) => {
+  const host = await hostOf(t, "etcd");
+  await host.recreate();
+  await host.upload("1/a.db");
+  await host.put("mistake");
+  await host.upload("2/a.db");
+  assert.equal(await host.latest(), "2/a.db");
+  await host.recreate((flags) =>
+    tool("etcdutl", "snapshot", "restore", join(host.bucket, "1/a.db"), host.initialCluster, ...flags),
+  );
+  await host.upload("3/a.db");
+  assert.match(await host.latest(), /any of 2 timelines/);
 });
 
 test("every kind of restore replaces the timeline of its backup", async (t) => {

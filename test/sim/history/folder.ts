@@ -49,7 +49,8 @@ export class MemoryFolder {
     const identity = provenanceOf(clusterId, reports, declared);
     const placement = placeSnapshot(timelinesOf(this.list()), {
       identity,
-      revision,
+      folder: "",
+      state: { revision },
       backup: backupOf(clusterId, reports),
     });
     const manifest = {

@@ -38,9 +38,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: "an old copy of a volume continues its timeline",
     breaks: "safety",
-    file: placement,
-    from: "revision < revisionOf(newest)",
-    to: "false",
+    file: timelines,
+    from: "revisions >= 0 && ",
+    to: "",
   },
   {
     name: "a restore in place does not replace the stopped cluster",
