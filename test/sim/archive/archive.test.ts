@@ -67,3 +67,8 @@ test("a seed produces the same trace on every run [long]", async () => {
     assert.deepEqual((await runSeeds(task)).trace, trace);
   }
 });
+
+test("an archiver stops waiting for a parent that a site with a wrong clock keeps writing [long]", async () => {
+  for (const first of [212_569_467, 212_569_554])
+    assert.deepEqual((await runSeeds({ simulator: "archive", first, seeds: 1 })).failures, []);
+});

@@ -16,7 +16,7 @@ import type { Copies } from "./copies.ts";
 import { backoff, type Problems, type ProblemsOptions } from "./problems.ts";
 import { writeSettleMs } from "./range-writer.ts";
 import { type ArchiveSettings, checkIntervalMsOf, deepCheckEvery } from "./session.ts";
-import { ActivityWatch } from "./standby.ts";
+import { ActivityWatch, type Intervals } from "./standby.ts";
 import type { StorageProbe } from "./storage-probe.ts";
 
 const pause = { firstMs: backoff.firstMs, factor: 1.5, maxMs: 15_000 };
@@ -51,6 +51,7 @@ export interface Choice {
 /** Holds what an archiver has seen while it chooses one range. */
 export class RangeChooser {
   readonly #options: ChooserOptions;
+  readonly #intervals: Intervals;
   readonly #watch: ActivityWatch;
   #step: Step | undefined;
   /** The number of rounds since the phase last changed. */
@@ -64,7 +65,9 @@ export class RangeChooser {
 
   constructor(options: ChooserOptions) {
     this.#options = options;
-    this.#watch = new ActivityWatch(options.time);
+    const { time, segmentIntervalMs, windowMs } = options;
+    this.#intervals = { segmentIntervalMs, headIntervalMs: headIntervalMsOf(windowMs) };
+    this.#watch = new ActivityWatch(time, this.#intervals);
   }
 
   /** Returns undefined after a pause, if another round is needed. Rejects when `stop` is aborted. */
@@ -110,7 +113,7 @@ export class RangeChooser {
   }
 
   async #factsOf({ ranges }: Overview): Promise<Facts> {
-    const { time, endpoints, storage, source, written, survey, windowMs } = this.#options;
+    const { time, endpoints, storage, source, written, survey } = this.#options;
     const surveyed = await survey();
     const [best] = surveyed.options;
     const isOnline = best !== undefined || surveyed.failures.some(isRejectedLogin);
@@ -130,8 +133,7 @@ export class RangeChooser {
       activity,
       isCopy: parent !== undefined && (await this.#isCopy(members, { parent, ranges }, activity)),
       hasOddClock: source.traits.usesHostClock && storage.hasOddClock,
-      segmentIntervalMs: this.#options.segmentIntervalMs,
-      headIntervalMs: headIntervalMsOf(windowMs),
+      ...this.#intervals,
     };
   }
 

@@ -116,13 +116,22 @@ export interface Activity {
 
 export class ActivityWatch {
   readonly #time: Pick<Time, "nowMs">;
+  readonly #intervals: Intervals;
   #readMs: number;
   /** The time for which the storage has been reachable. No archiver can write during an outage, so that does not count. */
   #reachableMs = 0;
-  #first: { readonly key: string; readonly storageMs: number; readonly completeMs: number } | undefined;
+  #first:
+    | {
+        readonly key: string;
+        readonly storageMs: number;
+        readonly completeMs: number;
+        readonly reachableMs: number;
+      }
+    | undefined;
   #last: { readonly state: string; readonly reachableMs: number } | undefined;
 
-  constructor(time: Pick<Time, "nowMs">) {
+  constructor(time: Pick<Time, "nowMs">, intervals: Intervals) {
+    this.#intervals = intervals;
     this.#time = time;
     this.#readMs = time.nowMs();
   }
@@ -143,7 +152,8 @@ export class ActivityWatch {
     const completeMs = (tail?.completeMs ?? 0) - (tail?.period?.skewMs ?? 0);
     const key = `${subject} ${record.timeline}`;
     const state = `${key} ${record.id} ${lastSequence} ${completeMs}`;
-    if (this.#first?.key !== key) this.#first = { key, storageMs, completeMs };
+    if (this.#first?.key !== key)
+      this.#first = { key, storageMs, completeMs, reachableMs: this.#reachableMs };
     if (this.#last?.state !== state) this.#last = { state, reachableMs: this.#reachableMs };
     const timesMs = [
       headModifiedMs,
@@ -151,12 +161,17 @@ export class ActivityWatch {
       ...baseFiles.map((one) => one.modifiedMs),
     ];
     const modifiedMs = Math.max(...timesMs);
+    // The last write of an archiver whose cluster is gone can arrive late, but has an earlier time. So do the writes of a site
+    // whose clock is behind, but those go on.
+    const hasLaterTime =
+      completeMs > Math.max(this.#first.completeMs, this.#first.storageMs + clockToleranceMs);
+    const goesOn =
+      this.#last.reachableMs - this.#first.reachableMs > 2 * idleDeadlineMsOf(range, this.#intervals);
     return {
       range,
       quietMs: this.#reachableMs - this.#last.reachableMs,
       ageMs: modifiedMs === 0 ? 0 : storageMs - modifiedMs,
-      // The last write of an archiver whose cluster is gone can arrive late, but has an earlier time.
-      isRunning: completeMs > Math.max(this.#first.completeMs, this.#first.storageMs + clockToleranceMs),
+      isRunning: hasLaterTime || goesOn,
     };
   }
 }
