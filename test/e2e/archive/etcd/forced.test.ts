@@ -82,6 +82,8 @@ test("a survivor becomes the latest state, although the archivers of the lost me
   const { cluster, first, location } = setup;
   const archivers = cluster.members.map((member) => archiveBeside(t, member, location, [shortWindow]));
   await archiveFirstWrite(setup);
+  // An archiver that is stopped before it has ever joined the archive exits with 1.
+  await Promise.all(archivers.map((one) => one.printed('"msg":"archiving"')));
   await Promise.all(cluster.members.map((member) => cluster.kill(member)));
   await cluster.run(first, "new", force);
   assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
