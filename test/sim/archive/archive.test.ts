@@ -13,7 +13,7 @@ test("the archive keeps its invariants in simulated runs that include restores, 
   const { failures, counts } = await runSeeds({
     simulator: "archive",
     first: 41,
-    seeds: isFull ? 100 : 20,
+    seeds: isFull ? 100 : 30,
   });
   assert.deepEqual(failures, []);
   for (const what of [
