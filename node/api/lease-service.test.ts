@@ -5,7 +5,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import type { ReadDone } from "../core/replica/read-barrier.ts";
 import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import { LeaseService } from "./lease-service.ts";
-import { admissionOf, clientMemoryOf } from "./testing/admission.ts";
+import { admissionOf } from "./testing/admission.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
 
 /** Opens a keepalive stream. Each renewal waits in `barriers` until the test confirms it, also if it is forwarded. */
@@ -23,7 +23,6 @@ function openStream(isLeader = true) {
     calls: {} as LeaderCalls,
     newLeaseId: () => 1n,
     admission: admissionOf(new ManualClock()),
-    memory: clientMemoryOf(),
   });
   const requests = new PassThrough({ objectMode: true });
   const received: (number | string)[] = [];

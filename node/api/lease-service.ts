@@ -24,7 +24,6 @@ import type { Call, Reply } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
 import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import type { Admission } from "./limits/admission.ts";
-import type { ClientMemory } from "./limits/client-memory.ts";
 import { checkLeaseQuota } from "./limits/quota.ts";
 import type { MemberApi } from "./member-api.ts";
 
@@ -49,7 +48,6 @@ export interface LeaseServiceOptions {
   readonly calls: LeaderCalls;
   readonly newLeaseId: () => bigint;
   readonly admission: Admission;
-  readonly memory: ClientMemory;
 }
 
 export interface LeaseStatus {
@@ -68,13 +66,11 @@ export class LeaseService {
   /** Returns a random nonzero 63-bit ID, for clients that let the server choose the lease ID. */
   readonly #newLeaseId: () => bigint;
   readonly #admission: Admission;
-  readonly #memory: ClientMemory;
   /** The grants that this member has proposed and not yet applied. They count toward the limit. */
   #pendingGrantCount = 0;
 
-  constructor({ api, leader, calls, newLeaseId, admission, memory }: LeaseServiceOptions) {
+  constructor({ api, leader, calls, newLeaseId, admission }: LeaseServiceOptions) {
     this.#admission = admission;
-    this.#memory = memory;
     this.#api = api;
     this.#leader = leader;
     this.#calls = calls;
@@ -86,7 +82,7 @@ export class LeaseService {
     const id = ID === 0n ? leaseId(this.#newLeaseId()) : leaseId(ID);
     const who = this.#api.callers.userOf(call);
     const { lessor, leaseCountMax } = this.#api.replica;
-    if (lessor.size + this.#pendingGrantCount >= Math.min(leaseCountMax, this.#memory.leaseCountMax))
+    if (lessor.size + this.#pendingGrantCount >= leaseCountMax)
       throw new ApiError("ResourceExhausted", "etcdlike: too many leases for a member's memory");
     this.#pendingGrantCount++;
     try {

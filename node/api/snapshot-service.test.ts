@@ -69,7 +69,7 @@ function setUp({
       };
     },
   };
-  const service = new SnapshotService(memberApiOf(replica, clock), files);
+  const service = new SnapshotService(memberApiOf(replica, clock), files, 4);
   return { service, clock, compaction, pins: store.pins, scheduler, open };
 }
 

@@ -17,20 +17,19 @@ import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
 
 /** The chunk size. It is above etcd's 32 KiB, because Go's gRPC client zeroes 1 MiB for any larger message anyway. */
 export const chunkBytes = 256 * 1024;
-/** The maximum number of concurrent snapshots. Each needs a thread. */
-const runningMax = 4;
 const waitingMax = 16;
 
 export class SnapshotService {
   readonly #api: MemberApi;
   readonly #files: SnapshotFiles;
-  readonly #slots = new Slots({ runningMax, waitingMax });
+  readonly #slots: Slots;
   /** Each snapshot has a copy of all leases in memory, so with many leases only one runs at a time. */
   readonly #slotWithManyLeases = new Slots({ runningMax: 1, waitingMax });
 
-  constructor(api: MemberApi, files: SnapshotFiles) {
+  constructor(api: MemberApi, files: SnapshotFiles, runningMax: number) {
     this.#api = api;
     this.#files = files;
+    this.#slots = new Slots({ runningMax, waitingMax });
   }
 
   /** Streams a snapshot. `onStart` is called synchronously when the snapshot's revision is chosen. */

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { clientMemoryOf } from "../api/testing/admission.ts";
 import { FakeCall, responseOf } from "../api/testing/member.ts";
 import { SimpleTokens } from "../core/auth/simple-tokens.ts";
 import { concatBytes } from "../lib/bytes.ts";
@@ -10,19 +9,23 @@ import { SimpleTokenProvider } from "./auth/simple-token-provider.ts";
 import { callerParts } from "./testing/caller-parts.ts";
 import { startOneMember } from "./testing/one-member.ts";
 
-async function start(t: TestContext, budgetBytes?: number) {
+const countMax = 16;
+
+async function start(t: TestContext) {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
   const tokens = new SimpleTokenProvider(simpleTokens);
-  const { api, stop } = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
+  const { api, stop } = await startOneMember(
+    { tokens, simpleTokens, usesCertificates: false },
+    { leaseCountMax: countMax },
+  );
   t.after(stop);
-  const memory = clientMemoryOf(budgetBytes, api.replica);
-  const { lease } = callerParts(api, memory);
+  const { lease } = callerParts(api);
   const grant = (id: number, TTL = 600) => lease.leaseGrant({ ID: leaseId(id), TTL }, new FakeCall());
-  return { replica: api.replica, lease, grant, countMax: memory.leaseCountMax };
+  return { replica: api.replica, lease, grant };
 }
 
 test("concurrent grants beyond the limit are not proposed, and renewals and revocations go on", async (t) => {
-  const { replica, lease, grant, countMax } = await start(t, 4096);
+  const { replica, lease, grant } = await start(t);
   const indexBefore = replica.appliedIndex;
   const outcomes = await Promise.allSettled(Array.from({ length: 3 * countMax }, (_, i) => grant(i + 1)));
   assert.equal(outcomes.filter(({ status }) => status === "fulfilled").length, countMax);

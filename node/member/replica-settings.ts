@@ -50,7 +50,7 @@ export function replicaSettings(
     progressNotifyIntervalMs: config.watchProgressNotifyIntervalMs,
 
     prioritizesRevocations: config.featureGates.PriorityRequest,
-    leaseCountMax: leaseCountMaxOf(clientLimits(limits).budgetBytes),
+    leaseCountMax: leaseCountMaxOf(clientLimits(limits)),
     hasLeaseCheckpoints: config.featureGates.LeaseCheckpoint,
     leaseCheckpointIntervalMs: defaultCheckpointIntervalMs,
 

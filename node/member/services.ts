@@ -32,7 +32,13 @@ import { runInFileShare } from "../storage/async-disk.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { originReader } from "../storage/origin.ts";
 import type { WalWriter } from "../storage/wal/wal-writer.ts";
-import { clientLimits, processLimits, responseBudgets, usageScanLimits } from "./memory/memory-budget.ts";
+import {
+  clientLimits,
+  concurrentSnapshotsMax,
+  processLimits,
+  responseBudgets,
+  usageScanLimits,
+} from "./memory/memory-budget.ts";
 import type { Removal } from "./peers/removal.ts";
 
 export interface ServicesOptions {
@@ -63,9 +69,9 @@ export function createServices({
   const admission = new Admission(responseBudgets(), { clock: realClock, log });
   const kv = new KvService(api, admission, minorGc);
   const memory = new ClientMemory(clientLimits(processLimits()), api.replica);
-  const lease = new LeaseService({ api, leader, calls, newLeaseId, admission, memory });
+  const lease = new LeaseService({ api, leader, calls, newLeaseId, admission });
   const callerParts = { api, kv, lease, readSlots: createReadSlots() };
-  const snapshot = new SnapshotService(api, snapshotFiles);
+  const snapshot = new SnapshotService(api, snapshotFiles, concurrentSnapshotsMax());
   const traffic = new TrafficMeter(api.replica.usage, api.callers);
   return {
     admission,

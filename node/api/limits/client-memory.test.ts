@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type CallPool, ClientMemory } from "./client-memory.ts";
+import { type CallPool, ClientMemory, leaseCountMaxOf } from "./client-memory.ts";
 
 const callBytes = 8 * 1024;
 const budgetBytes = 1600 * callBytes;
@@ -31,25 +31,24 @@ test("clients that leak streams leave a fifth to those with few, and get back wh
   assert.equal(fill(memory.streams, leaker), 1280 - 32);
 });
 
-test("leases take at most half of what watchers and streams leave", () => {
-  const { memory, hub } = setUp();
-  const countMax = memory.leaseCountMax;
-  hub.watcherBytes = budgetBytes / 4;
-  memory.streams.take({ heldBytes: 0 }, budgetBytes / 4);
-  assert.deepEqual([countMax, memory.leaseCountMax], [51_200, 25_600]);
+test("leases take at most half of the budget, and half of the memory beside it", () => {
+  const countsMax = [4, 1.25].map((factor) =>
+    leaseCountMaxOf({ budgetBytes, freeBytes: factor * budgetBytes }),
+  );
+  assert.deepEqual(countsMax, [51_200, 12_800]);
 });
 
 test("any number of leases leaves half of the budget to watchers and streams", () => {
   const { memory, lessor } = setUp();
-  lessor.size = 100 * memory.leaseCountMax;
+  lessor.size = 5_000_000;
   assert.equal(memory.watcherBytesMax, budgetBytes / 2);
   assert.equal(fill(memory.streams), 640);
 });
 
-test("watchers that have used up the budget lock out no lease, stream or request", () => {
+test("watchers that have used up the budget lock out no stream or request", () => {
   const { memory, hub } = setUp();
   hub.watcherBytes = budgetBytes;
-  assert.deepEqual([memory.leaseCountMax, fill(memory.streams), fill(memory.requests)], [3200, 80, 213]);
+  assert.deepEqual([fill(memory.streams), fill(memory.requests)], [80, 213]);
 });
 
 test("watchers and other streams leave space for renewals", () => {
@@ -67,16 +66,18 @@ test("connections shrink the budget once they have used the memory beside it", (
   assert.equal(memory.watcherBytesMax, budgetBytes / 2);
 });
 
-test("watchers and leases leave space for connections", () => {
-  const { memory, hub, lessor } = setUp((budgetBytes * 4) / 3);
-  const leaseCountMax = memory.leaseCountMax;
+test("watchers leave space for connections, and both leave space for the leases that other members grant", () => {
+  const freeBytes = 1.5 * budgetBytes;
+  const { memory, hub, lessor } = setUp(freeBytes);
   hub.watcherBytes = memory.watcherBytesMax;
-  lessor.size = leaseCountMax;
-  assert.equal(Math.round(memory.connectionBytesMax), Math.round(budgetBytes / 3));
+  memory.connectionBytes = memory.connectionBytesMax;
+  lessor.size = leaseCountMaxOf({ budgetBytes, freeBytes });
+  assert.equal(memory.connectionBytesMax, budgetBytes / 4);
+  assert.equal(hub.watcherBytes + memory.connectionBytes + 128 * lessor.size, freeBytes);
 });
 
 test("requests in flight are bounded, and take nothing from the others", () => {
   const { memory } = setUp();
   assert.equal(fill(memory.requests), 640);
-  assert.deepEqual([memory.watcherBytesMax, memory.leaseCountMax], [budgetBytes, 51_200]);
+  assert.equal(memory.watcherBytesMax, budgetBytes);
 });

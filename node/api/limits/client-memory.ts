@@ -1,10 +1,11 @@
-// The memory budget for what clients keep on a member: watchers, leases, streams and requests in flight. Each of the first
-// three may use what the others leave. A member rejects what does not fit, and never takes back what it has accepted.
+// The memory budget for what clients keep on a member: watchers, leases, streams and requests in flight. Watchers and streams
+// may use what the others leave. A member rejects what does not fit, and never takes back what it has accepted.
+// Other members grant leases too, whatever this one holds, so leases have a fixed limit and space that nothing else can take.
 // Connections are mostly outside the JavaScript heap, so they shrink the budget only once the process's memory gets scarce.
 
 import { ApiError, apiErrors, type ErrorEntry } from "../errors.ts";
 
-/** A leader needs about 50 bytes for a lease. The rest is for LeaseLeases, and for grants that etcd has accepted. */
+/** A leader needs about 50 bytes for a lease. The rest is for a snapshot's copy, and for LeaseLeases. */
 const leaseBytes = 128;
 /** A new leader sets all deadlines in one step, which must take much less time than an election. */
 const leasesMax = 2_000_000;
@@ -13,7 +14,7 @@ const guaranteedShare = 1 / 16;
 /** A client that holds more than this must leave a fifth of a pool to the others. */
 const modestClientBytes = 128 * 1024;
 
-/** The budget and the connections get this part of the free memory. Only connections may take the rest. */
+/** The budget and the connections get this part of the free memory. Only connections and leases may take the rest. */
 export const budgetShare = 0.75;
 
 const tooManyStreams: ErrorEntry = {
@@ -21,15 +22,16 @@ const tooManyStreams: ErrorEntry = {
   message: "etcdlike: too many streams or lock waiters for this member's memory",
 };
 
-/** Returns the most leases that a member with this budget accepts. They may take half of it. */
-export function leaseCountMaxOf(budgetBytes: number): number {
-  return Math.min(leasesMax, Math.floor(budgetBytes / 2 / leaseBytes));
-}
-
 export interface ClientMemoryLimits {
   readonly budgetBytes: number;
   /** The part of the process's memory limit that the member does not need for itself. */
   readonly freeBytes: number;
+}
+
+/** Returns the most leases that a member can hold. They fit into half of the budget, and into half of the memory beside it. */
+export function leaseCountMaxOf({ budgetBytes, freeBytes }: ClientMemoryLimits): number {
+  const bytes = Math.min(budgetBytes, freeBytes - budgetBytes) / 2;
+  return Math.min(leasesMax, Math.floor(bytes / leaseBytes));
 }
 
 /** The state that the replica keeps for clients. */
@@ -59,11 +61,13 @@ export class ClientMemory {
   connectionBytes = 0;
   readonly #budgetBytes: number;
   readonly #freeBytes: number;
+  readonly #leaseBytesMax: number;
   readonly #state: ClientState;
 
-  constructor({ budgetBytes, freeBytes }: ClientMemoryLimits, state: ClientState) {
-    this.#budgetBytes = budgetBytes;
-    this.#freeBytes = freeBytes;
+  constructor(limits: ClientMemoryLimits, state: ClientState) {
+    this.#budgetBytes = limits.budgetBytes;
+    this.#freeBytes = limits.freeBytes;
+    this.#leaseBytesMax = leaseCountMaxOf(limits) * leaseBytes;
     this.#state = state;
   }
 
@@ -71,20 +75,15 @@ export class ClientMemory {
     return this.#leftFor(this.#state.hub.watcherBytes);
   }
 
-  get leaseCountMax(): number {
-    return leaseCountMaxOf(this.#leftFor(this.#leaseBytes));
-  }
-
-  /** Leases do not count here: those that other members grant could otherwise keep a backup from connecting. */
   get connectionBytesMax(): number {
-    return this.#freeBytes - this.#localBytes;
+    return this.#freeBytes - this.#leaseBytesMax - this.#localBytes;
   }
 
   get #localBytes(): number {
     return this.#state.hub.watcherBytes + this.streams.bytes + this.vitalStreams.bytes;
   }
 
-  /** Leases beyond the limit do not count, because their renewals need streams. */
+  /** A store that etcd has filled can have any number of leases. They leave half of the budget, because renewals need streams. */
   get #leaseBytes(): number {
     return Math.min(this.#state.lessor.size * leaseBytes, this.#budgetBytes / 2);
   }

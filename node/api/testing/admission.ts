@@ -3,7 +3,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { Admission } from "../limits/admission.ts";
-import { ClientMemory, type ClientState } from "../limits/client-memory.ts";
+import { ClientMemory } from "../limits/client-memory.ts";
 import { type BudgetLimits, ResponseBudget } from "../limits/response-budget.ts";
 
 /** Both budgets get the same limits. By default there is no reserve, and a lone response gets no more than the pool. */
@@ -14,10 +14,8 @@ export function admissionOf(clock: Clock, wanted: Partial<BudgetLimits> = {}): A
   return new Admission(budgets, { clock, log: silentLogger });
 }
 
-/** By default the budget is large, and there are no watchers or leases. */
-export function clientMemoryOf(
-  budgetBytes = 2 ** 33,
-  state: ClientState = { hub: { watcherBytes: 0 }, lessor: { size: 0 } },
-): ClientMemory {
+/** There are no watchers or leases, and by default the budget is large. */
+export function clientMemoryOf(budgetBytes = 2 ** 33): ClientMemory {
+  const state = { hub: { watcherBytes: 0 }, lessor: { size: 0 } };
   return new ClientMemory({ budgetBytes, freeBytes: Infinity }, state);
 }

@@ -1,4 +1,4 @@
-// Sets the memory budgets of a member: for what clients keep on it, for usage scans, and for the responses to long ranges
+// Sets the memory budgets of a member: for what clients keep on it, for usage scans and snapshots, and for the responses to long ranges
 // and large transactions. Each is a fraction of the process's memory limit, so that enough is left for the store's page cache and
 // the queues. `npm run bench -- memory-limit` tests them under a container's limit.
 
@@ -65,4 +65,9 @@ export function clientLimits({ memory, heap }: MemoryLimits): ClientMemoryLimits
 /** The limits of usage scans. 32 MiB holds a million key versions. A 128 MiB member runs 1 scan, a 512 MiB member 4. */
 export function usageScanLimits(): ScanLimits {
   return { bytesMax: fitToMemory(32 * mebibyte), countMax: Math.min(4, fitToMemory(16)) };
+}
+
+/** Each snapshot download needs a thread of about 6 MiB. A 128 MiB member runs 1, a 512 MiB member 4. */
+export function concurrentSnapshotsMax(): number {
+  return Math.min(4, fitToMemory(16));
 }

@@ -5,13 +5,12 @@ import { KvService } from "../../api/kv-service.ts";
 import { LeaderClient } from "../../api/leader-calls.ts";
 import { LeaseService } from "../../api/lease-service.ts";
 import type { MemberApi } from "../../api/member-api.ts";
-import { admissionOf, clientMemoryOf } from "../../api/testing/admission.ts";
+import { admissionOf } from "../../api/testing/admission.ts";
 import { realClock } from "../../observe/real-clock.ts";
 
 /** Server-chosen lease IDs start at 101. */
 export function callerParts(
   api: MemberApi,
-  memory = clientMemoryOf(),
 ): CallerClientOptions & { readonly kv: KvService; readonly lease: LeaseService } {
   let granted = 100;
   const leader = new LeaderClient({ replica: api.replica, clock: realClock });
@@ -22,6 +21,6 @@ export function callerParts(
     readSlots: createReadSlots(),
     kv: new KvService(api, admission, () => {}),
     // The member is the leader, so it never forwards a request.
-    lease: new LeaseService({ api, leader, calls: undefined as never, newLeaseId, admission, memory }),
+    lease: new LeaseService({ api, leader, calls: undefined as never, newLeaseId, admission }),
   };
 }

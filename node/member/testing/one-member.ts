@@ -2,6 +2,7 @@
 
 import { MemberApi, type MemberApiOptions } from "../../api/member-api.ts";
 import type { SimpleTokens } from "../../core/auth/simple-tokens.ts";
+import type { ReplicaSettings } from "../../core/replica/options.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { realClock } from "../../observe/real-clock.ts";
@@ -14,8 +15,9 @@ export interface OneMember {
 
 export async function startOneMember(
   options: Pick<MemberApiOptions, "tokens" | "usesCertificates"> & { readonly simpleTokens: SimpleTokens },
+  settings: Partial<ReplicaSettings> = {},
 ): Promise<OneMember> {
-  const replica = localReplica({ clock: realClock, tokens: options.simpleTokens });
+  const replica = localReplica({ clock: realClock, tokens: options.simpleTokens, ...settings });
   await new Promise<void>((resolve) => replica.start(resolve));
   const api = new MemberApi({
     replica,
