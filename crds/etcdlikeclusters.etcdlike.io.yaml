@@ -3148,6 +3148,10 @@ spec:
                     - name
                     - uid
                     - completedAt
+                rolledBackAt:
+                  type: string
+                  format: date-time
+                  description: Time when the last abandoned restore was rolled back.
                 restored:
                   type: array
                   description: Restores that have been performed. The operator never runs one of them again.

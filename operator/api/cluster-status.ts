@@ -365,6 +365,7 @@ export const clusterStatus = object(
         { description: "The last in-place restore, whether it completed or was rejected." },
       ),
     ),
+    rolledBackAt: optional(dateTime("Time when the last abandoned restore was rolled back.")),
     restored: optional(
       list(string({ description: "Hash of the name and source of an EtcdLikeRestore.", maxLength: 16 }), {
         description: "Restores that have been performed. The operator never runs one of them again.",

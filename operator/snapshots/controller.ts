@@ -187,16 +187,16 @@ export function keysOf(resource: Resource, { metadata }: KubeObject): readonly s
   return schedule === undefined ? [own] : [own, key(kinds.schedule, schedule)];
 }
 
-/** Returns the keys of the schedules of a cluster whose restore has just finished. */
+/** Returns the keys of the schedules of a cluster whose restore has just finished, or was just rolled back. */
 export function keysOfRestore(
   before: KubeObject | undefined,
   now: KubeObject | undefined,
   schedules: () => Iterable<Schedule>,
 ): readonly string[] {
-  const [known, restoredId] = [before, now].map(
-    (one) => finishedRestoreOf(one as Cluster | undefined)?.clusterId,
+  const [known, current] = ([before, now] as readonly (Cluster | undefined)[]).map(
+    (one) => `${finishedRestoreOf(one)?.clusterId ?? ""}${one?.status?.rolledBackAt ?? ""}`,
   );
-  if (restoredId === undefined || restoredId === known) return [];
+  if (current === "" || current === known) return [];
   const { namespace, name } = now?.metadata ?? {};
   return [...schedules()]
     .filter(({ metadata, spec }) => metadata.namespace === namespace && spec.clusterRef.name === name)

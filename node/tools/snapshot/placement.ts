@@ -49,7 +49,11 @@ export function placeSnapshot(tree: SnapshotTree, upload: Upload): Placement {
   if (!canFollow(state, logStateOf(newest.manifest) ?? { revision: revisionOf(newest) }))
     return { timeline: newIdOf(tree, upload), isRewound: true, position };
   const { id, parent, replaces, group } = own;
-  const descent = { ...(parent && { parent }), replaces };
+  const abandoned = endsOf(attemptsToReplace(tree, [identity.clusterId]));
+  const descent =
+    abandoned.length === 0
+      ? { ...(parent && { parent }), replaces }
+      : descentOf(tree, parent, [...replaces, ...abandoned]);
   return { timeline: id, ...(group.isRewound && { isRewound: true }), position, ...fieldOf(descent) };
 }
 
@@ -71,7 +75,12 @@ function completedDescentOf(
   recorded: SnapshotTimeline | undefined,
 ): Descent {
   // These clusters cannot go on, so every snapshot of theirs is from before the restore.
-  const stopped = endsOf(timelinesOfClusters(tree, backup?.replaces ?? []));
+  const stopped = endsOf([
+    ...timelinesOfClusters(tree, backup?.replaces ?? []),
+    ...attemptsToReplace(tree, [identity.clusterId, ...(backup?.replaces ?? [])]).filter(
+      (one) => one !== recorded,
+    ),
+  ]);
   if (recorded !== undefined) return descentOf(tree, recorded.parent, [...stopped, ...recorded.replaces]);
   const ids = [...(backup?.lineage ?? []), ...(identity.lineage ?? [])];
   const parent = ids.map((id) => tree.find(id)).find((one) => one !== undefined);
@@ -108,7 +117,8 @@ export function placeRestore(
     (one) => one.snapshots.length === 0 && isDeepStrictEqual(one.parent, parent),
   );
   const tips = tree.timelines.filter(({ id }) => id === tip);
-  const ends = endsOf([source, ...tips, ...attempts, ...timelinesOfClusters(tree, replaces)]);
+  const stopped = [...timelinesOfClusters(tree, replaces), ...attemptsToReplace(tree, replaces)];
+  const ends = endsOf([source, ...tips, ...attempts, ...stopped]);
   return { descent: descentOf(tree, parent, ends), endRevision: revisionOf(source.snapshots.at(-1) ?? file) };
 }
 
@@ -116,6 +126,17 @@ export function placeRestore(
 function timelinesOfClusters(tree: SnapshotTree, clusterIds: readonly string[]): readonly SnapshotTimeline[] {
   return clusterIds.flatMap(
     (clusterId) => lastTimelineWithIdsOf(tree, { clusterId, lineage: [clusterId] }) ?? [],
+  );
+}
+
+/** Returns the restores without a snapshot that had stopped one of these clusters. They were abandoned if it has run since. */
+function attemptsToReplace(
+  { timelines }: SnapshotTree,
+  clusterIds: readonly (string | undefined)[],
+): readonly SnapshotTimeline[] {
+  return timelines.filter(
+    ({ snapshots, record }) =>
+      snapshots.length === 0 && record?.stopped?.some((id) => clusterIds.includes(id)),
   );
 }
 

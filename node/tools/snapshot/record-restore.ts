@@ -62,6 +62,7 @@ export async function recordRestore(
       memberId: hexId(self),
       directory,
       lineage: restoredFrom?.lineage ?? [],
+      stopped: restoredFrom?.replaces ?? [],
       nowMs: Date.now(),
     };
     await writeRestoreRecord(dir, restoreRecordOf(newMember, descent));

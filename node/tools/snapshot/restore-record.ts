@@ -1,7 +1,7 @@
 // A restore leaves this small JSON file in the snapshots' folder before its cluster serves. It stands for the new timeline until
 // that has a verified snapshot, whose manifest repeats it. This is a stored format: docs/reference/manifests.md defines it.
 
-import type * as v from "valibot";
+import * as v from "valibot";
 import { joinLineages, type Lineage } from "../../common/lineage.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import { lineageIdOf } from "./descent.ts";
@@ -13,9 +13,15 @@ import {
   timelineId,
   writeRecord,
 } from "./manifest.ts";
-import { recordOf } from "./schema.ts";
+import { listOf, recordOf } from "./schema.ts";
 
-const restoreSchema = recordOf({ ...identityFields, timeline: timelineId, descent: descentSchema });
+const restoreSchema = recordOf({
+  ...identityFields,
+  timeline: timelineId,
+  descent: descentSchema,
+  /** The IDs of the clusters that were stopped for this restore. They run again only if it is abandoned. */
+  stopped: v.exactOptional(listOf(v.string())),
+});
 /** `takenAt` is the time of the restore. */
 export type RestoreRecord = v.InferOutput<typeof restoreSchema>;
 
@@ -34,11 +40,12 @@ export interface NewMember {
   readonly directory: string;
   /** What it inherits from its backup. */
   readonly lineage: Lineage;
+  readonly stopped: readonly string[];
   readonly nowMs: number;
 }
 
 export function restoreRecordOf(member: NewMember, descent: Descent): RestoreRecord {
-  const { cluster, clusterId, isUnique, memberId, directory, lineage, nowMs } = member;
+  const { cluster, clusterId, isUnique, memberId, directory, lineage, stopped, nowMs } = member;
   return {
     ...(cluster !== undefined && { cluster }),
     clusterId,
@@ -47,6 +54,7 @@ export function restoreRecordOf(member: NewMember, descent: Descent): RestoreRec
     timeline: isUnique ? clusterId : lineageIdOf(directory),
     takenAt: new Date(nowMs).toISOString(),
     descent,
+    ...(stopped.length > 0 && { stopped }),
   };
 }
 

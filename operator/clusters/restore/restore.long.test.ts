@@ -59,6 +59,7 @@ test("a rollback warns if the restored member may have served, and quarantines i
     new RegExp(`RestoredMemberDiscarded: ${name} may have acknowledged writes`),
   );
   assert.ok(api.get("persistentvolumeclaims", `data-${name}`)?.metadata.labels?.[labels.quarantined]);
+  assert.ok(run.cluster().status?.rolledBackAt);
 });
 
 for (const plural of ["secrets", "persistentvolumeclaims"]) {

@@ -76,7 +76,7 @@ interface RunDecision {
 }
 
 function decideRun(
-  { schedule, snapshots, others = [], nowMs }: ScheduleObservation,
+  { schedule, snapshots, others = [], cluster, nowMs }: ScheduleObservation,
   cron: CronSchedule,
 ): RunDecision {
   const { spec, status, metadata } = schedule;
@@ -85,14 +85,16 @@ function decideRun(
   // A lastScheduleTime far in the future comes from a wrong clock. It is ignored, or it would block snapshots.
   const isAhead = last !== undefined && Date.parse(last) - nowMs > skewMaxMs;
   const sinceMs = Date.parse((isAhead ? undefined : last) ?? metadata.creationTimestamp ?? secondTime(nowMs));
-  const dueMs = cron.lastAt(nowMs);
+  // The record of an abandoned restore may replace the cluster's timeline, until that has a later snapshot.
+  const rolledBackMs = Date.parse(cluster?.status?.rolledBackAt ?? "") || 0;
+  const dueMs = Math.max(cron.lastAt(nowMs) ?? 0, rolledBackMs <= nowMs ? rolledBackMs : 0);
   const defaultUpdate: ConditionUpdate = spec.suspend
     ? ["False", "Suspended", "spec.suspend is set"]
     : ["True", "Scheduled", ""];
   if (spec.suspend) return { update: defaultUpdate };
   // Every release sets this condition in its first reconcile, so an upgrade finds no new schedule.
   if (last === undefined && conditionOf(schedule, "Scheduled")?.status !== "True") {
-    const firstMs = Math.max(sinceMs, dueMs ?? 0);
+    const firstMs = Math.max(sinceMs, dueMs);
     const name = snapshotNameOf(schedule, firstMs);
     // A schedule that was recreated has a usable snapshot already, which retention must not exchange for a new one.
     const usable = snapshots.filter((one) => one.metadata.name !== name && one.status?.phase !== "Failed");
@@ -100,7 +102,7 @@ function decideRun(
     if (!isRecreated && !otherNames.includes(name))
       return { action: { kind: "CreateSnapshot", name }, settledMs: firstMs, update: defaultUpdate };
   }
-  if (dueMs === undefined || dueMs <= sinceMs) return { update: defaultUpdate };
+  if (dueMs <= sinceMs) return { update: defaultUpdate };
   // A run that was due during a suspension is not made up.
   if (conditionOf(schedule, "Scheduled")?.reason === "Suspended")
     return { settledMs: dueMs, update: defaultUpdate };

@@ -305,7 +305,19 @@ test("a restored cluster gets one snapshot at once, even while one of the stoppe
   assert.equal(decide({ ...given, ...fromFile }).action?.kind, "CreateSnapshot");
 });
 
-test("that snapshot waits for the restore and for a suspension to end, and another of the new timeline replaces it", () => {
+test("a cluster whose restore was rolled back gets one snapshot at once", () => {
+  const lastScheduleTime = "2026-03-10T03:00:00Z";
+  const given = {
+    now: "03:20:05",
+    status: { conditions: [scheduled], lastScheduleTime },
+    cluster: { rolledBackAt: "2026-03-10T03:20:00Z" },
+  };
+  assert.deepEqual(decide(given).action, { kind: "CreateSnapshot", name: nameAt("03:20:00") });
+  const { status } = decide({ ...given, snapshots: [snapshot("03:20:00")] });
+  assert.equal(decide({ ...given, status }).action, undefined);
+});
+
+test("a restored cluster's snapshot waits for the restore and for a suspension to end, and another of the new timeline replaces it", () => {
   const given = { now: "03:10:00", status: settled, lineage: ["b", "a"] };
   const operation = { type: "Restore", member: "m", startedAt: "", holder: "", reason: "" } as const;
   assert.equal(decide({ ...given, cluster: { operation } }).action, undefined);

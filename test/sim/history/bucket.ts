@@ -67,9 +67,13 @@ export class Bucket {
   readonly replaced = new Map<string, ReadonlySet<string>>();
   /** For each restored cluster, the files whose state its data has passed through, oldest first. */
   readonly pasts = new Map<string, readonly StoredFile[]>();
+  /** For each cluster that never formed but has left a record, the cluster that was stopped for it. */
+  readonly abandoned = new Map<string, string>();
   /** Whether a restore may write: its record, and the mark of a damaged file. */
   mayMark = true;
   isDown = false;
+  /** The abandoned clusters after which the stopped one, or one that has replaced it, has left a trace. */
+  readonly #refuted = new Set<string>();
   readonly #nowMs: () => number;
 
   constructor(nowMs: () => number) {
@@ -79,8 +83,14 @@ export class Bucket {
   /** The clusters that have left a trace, and whose place no other such cluster has taken. */
   get tips(): readonly string[] {
     const traces = [...this.files.values(), ...this.folder.restores].map(({ clusterId = "" }) => clusterId);
-    const present = [...new Set(traces)];
+    const present = [...new Set(traces)].filter((id) => !this.#refuted.has(id));
     return present.filter((id) => !present.some((other) => this.replaced.get(other)?.has(id)));
+  }
+
+  /** Call this when a cluster leaves a trace. */
+  refuteAbandoned(clusterId: string): void {
+    for (const [id, stoppedId] of this.abandoned)
+      if (stoppedId === clusterId || this.replaced.get(clusterId)?.has(stoppedId)) this.#refuted.add(id);
   }
 
   /** Returns the stored files that the cluster's data has passed through, oldest first. */
@@ -109,6 +119,7 @@ export class Bucket {
       declared: listIn(command, "ETCDLIKE_LINEAGE"),
       nowMs: this.#nowMs(),
     };
+    if (!this.folder.manifests.has(name)) this.refuteAbandoned(clusterId);
     const manifest = this.folder.manifests.get(name) ?? this.folder.upload(name, upload);
     this.files.getOrInsert(name, { name, clusterId, isDamaged: false });
     return {

@@ -29,9 +29,24 @@ export function takeSnapshot(world: World): string {
   return name;
 }
 
-function restore(world: World, source: object): void {
+function restore(world: World, source: object): string {
   const spec = { clusterRef, consent: "c", bumpRevision, activeDeadlineSeconds, ...source };
-  world.create(kinds.restore, `back-${world.run.sim.nowMs}`, { spec });
+  const name = `back-${world.run.sim.nowMs}`;
+  world.create(kinds.restore, name, { spec });
+  return name;
+}
+
+/** The restore has left its record by then, and the old members start again. */
+async function abandonRestore(world: World): Promise<void> {
+  const { api } = world.run.sim;
+  const snapshot = world.pick(world.snapshots().filter(({ status }) => status?.phase === "Succeeded"));
+  if (snapshot === undefined || !world.run.isReady()) return;
+  const name = restore(world, { snapshotRef: { name: snapshot.metadata.name } });
+  world.stalledRestore = name;
+  await world.advance(90);
+  api.delete(kinds.restore.plural, name);
+  await world.advance(120, () => world.run.isReady());
+  world.stalledRestore = undefined;
 }
 
 /** Deletes the cluster with its PVCs, and applies it again with one of the two kinds of manifest. */
@@ -75,6 +90,7 @@ export const events: Readonly<Record<string, (world: World) => unknown>> = {
     const snapshot = world.pick(world.snapshots().filter(({ status }) => status?.phase === "Succeeded"));
     if (snapshot !== undefined) restore(world, { snapshotRef: { name: snapshot.metadata.name } });
   },
+  "a user abandons a restore whose member does not start": abandonRestore,
   "a user restores a survivor": (world) => restore(world, { survivor: {} }),
   "a user replaces the oldest member": async (world) => {
     const { run } = world;

@@ -26,7 +26,7 @@ export interface Upload {
 
 export interface Restored {
   readonly backup: Backup;
-  readonly record: (member: Omit<NewMember, "lineage">) => void;
+  readonly record: (member: Omit<NewMember, "lineage" | "stopped">) => void;
 }
 
 export class MemoryFolder {
@@ -83,7 +83,7 @@ export class MemoryFolder {
     return {
       backup: { members, index: 0, revision, range: "", lineage, replaces: restore.replaces, endRevision },
       record: (member) => {
-        const record = restoreRecordOf({ ...member, lineage }, descent);
+        const record = restoreRecordOf({ ...member, lineage, stopped: restore.replaces }, descent);
         this.restores = [...this.restores, { ...record, name: record.timeline }];
       },
     };

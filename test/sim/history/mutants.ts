@@ -22,6 +22,13 @@ export const mutants: readonly Mutant[] = [
     to: "false",
   },
   {
+    name: "the record of an abandoned restore stays a choice",
+    breaks: "truth: the bucket has",
+    file: "node/tools/snapshot/placement.ts",
+    from: "attemptsToReplace(tree, [identity.clusterId])",
+    to: "[]",
+  },
+  {
     name: "a restore adds its bump only to the revisions that it knows",
     breaks: "safety: a cluster starts",
     file: "operator/model/revisions.ts",

@@ -61,11 +61,14 @@ export class World {
   readonly histories = new Map<string, number>();
   /** The operator crashes at one in this many changes. 0 means never. */
   crashOdds = 0;
+  /** The name of an EtcdLikeRestore whose member restores its data, but never starts. */
+  stalledRestore: string | undefined;
   /** Called before the snapshot controller's changes. */
   checkRequest: (request: ApiRequest) => void = () => {};
   readonly #operator: BackupOperator;
   /** By the name of a first member. */
   readonly #beginnings = new Map<string, Beginning>();
+  readonly #stalled = new Set<string>();
   #historyCount = 0;
   /** The revision of the newest cluster, and the highest one that any cluster of a history has handed out. */
   #revision = 1;
@@ -172,6 +175,7 @@ export class World {
     const memberId = entries[0]?.id ?? "";
     const member = { cluster: "default/c", clusterId, isUnique: true, memberId, directory: `d${memberId}` };
     if (this.bucket.mayMark) beginning?.restored?.record?.({ ...member, nowMs: this.run.sim.nowMs });
+    if (this.bucket.mayMark && beginning?.restored?.record) this.bucket.refuteAbandoned(clusterId);
     this.histories.set(clusterId, history);
     this.trace(`cluster ${clusterId} has history ${history}, and starts at revision ${revision}`);
     const highest = this.#highestRevisions.get(history) ?? 0;
@@ -195,7 +199,7 @@ export class World {
     const { api, pods, clusterId } = this.run.sim;
     const { name, uid, deletionTimestamp } = pod.metadata;
     const command = containerOf(pod, "initContainers");
-    pods.lost.delete(uid);
+    if (!this.#stalled.has(name)) pods.lost.delete(uid);
     if (command === undefined || deletionTimestamp !== undefined || this.#beginnings.has(name)) return;
     const isSurvivor = command.args?.[1] === "salvage";
     const { output, file, tip }: Reading = isSurvivor ? { output: {} } : this.#read(command);
@@ -235,9 +239,33 @@ export class World {
     const all = bucket.pastOf(parent);
     const past = file === undefined ? all : all.slice(0, all.indexOf(file) + 1);
     this.#beginnings.set(name, { history, revision, replaced, past, ...(restored && { restored }) });
+    const running = this.run.cluster().status?.operation?.run;
+    if (running !== undefined && running === this.stalledRestore) this.#stall(pod);
     this.note(
       isSurvivor ? "a survivor is restored" : file ? "a snapshot is restored" : "a cluster finds no backup",
     );
+  }
+
+  /** The member leaves the record of a cluster that will never form. */
+  #stall({ metadata: { name, uid } }: StoredObject): void {
+    const { pods, clusterId: stoppedId, nowMs } = this.run.sim;
+    pods.lost.add(uid);
+    const clusterId = `ab${this.#stalled.add(name).size}`;
+    const { replaced = new Set(), past = [], restored } = this.#beginnings.get(name) ?? {};
+    if (!this.bucket.mayMark) return;
+    restored?.record?.({
+      cluster: "default/c",
+      clusterId,
+      isUnique: true,
+      memberId: clusterId,
+      directory: `d${clusterId}`,
+      nowMs,
+    });
+    this.bucket.replaced.set(clusterId, replaced);
+    this.bucket.pasts.set(clusterId, past);
+    this.bucket.refuteAbandoned(clusterId);
+    this.bucket.abandoned.set(clusterId, stoppedId);
+    this.note("an abandoned restore leaves a record");
   }
 
   #read(command: Command): Reading {

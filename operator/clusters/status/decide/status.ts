@@ -143,6 +143,8 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
     .filter((at) => isWithin(hourMs, at, nowMs))
     .slice(-20);
   const lastRestore = lastRestoreOf(view, step);
+  const isRolledBack =
+    step.kind === "Finish" && before.operation?.type === "Restore" && before.operation.isAbandoned;
   const revisionCeiling = revisionCeilingOf(view.observation);
   return {
     ...definedOf({
@@ -150,6 +152,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
       operation: operation && withPhase(view, operation),
       defragmentedAt,
       lastRestore,
+      rolledBackAt: isRolledBack ? secondTime(nowMs) : before.rolledBackAt,
       revisionCeiling,
       restored: before.restored,
     }),
