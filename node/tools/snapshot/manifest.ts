@@ -58,6 +58,8 @@ const manifestSchema = recordOf({
   /** The cluster's revision just before the snapshot, and a number above those of the folder's earlier snapshots. */
   position: v.exactOptional(v.pipe(v.strictTuple([integer, integer]), v.readonly())),
   descent: v.exactOptional(descentSchema),
+  /** Stands in for `descent` if the upload could not list its folder: the parent's newest revision that the restore knew. */
+  parentRevision: v.exactOptional(integer),
   sizeBytes: integer,
   /** The SHA-256 of the whole file, in lower-case hexadecimal. */
   sha256: textMatching(/^[0-9a-f]{64}$/),

@@ -19,7 +19,7 @@ import {
   type SnapshotTree,
 } from "./timelines.ts";
 
-export type Placement = Pick<Manifest, "timeline" | "isRewound" | "position" | "descent">;
+export type Placement = Pick<Manifest, "timeline" | "isRewound" | "position" | "descent" | "parentRevision">;
 
 export interface Upload {
   readonly identity: Identity;
@@ -57,6 +57,15 @@ export function placeSnapshot(tree: SnapshotTree, upload: Upload): Placement {
   return { timeline: id, ...(group.isRewound && { isRewound: true }), position, ...fieldOf(descent) };
 }
 
+/** Returns what an upload can record without a listing. */
+export function placeWithoutListing({ backup }: Pick<Upload, "backup">): Placement {
+  return backup === undefined ? {} : { parentRevision: parentRevisionOf(backup) };
+}
+
+function parentRevisionOf({ revision, endRevision }: Backup): number {
+  return Math.max(revision, endRevision);
+}
+
 function fieldOf(descent: Descent): Pick<Placement, "descent"> {
   return descent.replaces.length === 0 ? {} : { descent };
 }
@@ -91,7 +100,7 @@ function completedDescentOf(
     timeline: parent.id,
     end: endOf(parent.snapshots.filter((one) => revisionOf(one) <= revision)),
   });
-  const known = endAt(Math.max(backup.revision, backup.endRevision));
+  const known = endAt(parentRevisionOf(backup));
   return descentOf(tree, endAt(backup.revision), [...stopped, known]);
 }
 

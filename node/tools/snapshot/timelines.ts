@@ -246,7 +246,7 @@ function describeAll(groups: readonly Group[]): readonly SnapshotTimeline[] {
     return { timeline, isRecorded: descent !== undefined || group.isRewound };
   });
   const tree = new TimelineTree(timelines.map(({ timeline }) => timeline));
-  return timelines.map(({ timeline, isRecorded }) => (isRecorded ? timeline : withEndByTime(timeline, tree)));
+  return timelines.map(({ timeline, isRecorded }) => (isRecorded ? timeline : withParentEnd(timeline, tree)));
 }
 
 function byRevision(a: PlacedSnapshot, b: PlacedSnapshot): number {
@@ -272,13 +272,16 @@ function recordedDescentOf({ snapshots, record }: Group): Descent | undefined {
   return { ...record.descent, replaces: [...uploaded.replaces, ...record.descent.replaces] };
 }
 
-/** A manifest of 0.6.0, or from an upload that cannot list its folder, names the parent but not where that ended. */
-function withEndByTime(timeline: SnapshotTimeline, tree: SnapshotTree): SnapshotTimeline {
+/** An upload that cannot list its folder knows the parent's end as a revision. A manifest of 0.6.0 has only its time. */
+function withParentEnd(timeline: SnapshotTimeline, tree: SnapshotTree): SnapshotTimeline {
   const parent = tree.parentOf(timeline);
   if (parent === undefined) return timeline;
   const takenMsOf = ({ manifest }: PlacedSnapshot) => Date.parse(manifest.takenAt);
   const sinceMs = timeline.snapshots.reduce((first, one) => Math.min(first, takenMsOf(one)), Infinity);
-  const end = endOf(parent.snapshots.filter((one) => takenMsOf(one) < sinceMs));
+  const revision = timeline.snapshots[0]?.manifest.parentRevision;
+  const wasKnown = (one: PlacedSnapshot) =>
+    revision === undefined ? takenMsOf(one) < sinceMs : revisionOf(one) <= revision;
+  const end = endOf(parent.snapshots.filter(wasKnown));
   return { ...timeline, replaces: [{ timeline: parent.id, end }] };
 }
 

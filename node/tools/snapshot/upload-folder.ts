@@ -4,7 +4,7 @@ import type { Logger } from "../../lib/log.ts";
 import { openStore, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, StoreError, uriOf } from "../object-store/store.ts";
 import { type Folder, listFolder } from "./catalog.ts";
-import { type Placement, placeSnapshot, type Upload } from "./placement.ts";
+import { type Placement, placeSnapshot, placeWithoutListing, type Upload } from "./placement.ts";
 import type { Provenance } from "./provenance.ts";
 import { manifestIfReadable } from "./record.ts";
 import { removeRestoreRecords } from "./restore-record.ts";
@@ -36,7 +36,7 @@ export class UploadFolder {
 
   /** Adds the snapshot's timeline to the fields of its manifest. */
   place(provenance: Provenance, upload: Omit<Upload, "identity" | "folder">): Provenance & Placement {
-    if (this.#before === undefined) return provenance;
+    if (this.#before === undefined) return { ...provenance, ...placeWithoutListing(upload) };
     const placement = placeSnapshot(timelinesOf(this.#before), {
       ...upload,
       identity: provenance,
