@@ -7,7 +7,6 @@ import {
   RequestError,
 } from "../../common/etcd-client/member-client.ts";
 import { Members } from "../../core/membership/members.ts";
-import { equalBytes } from "../../lib/bytes.ts";
 import { hexId } from "../../lib/ids.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
@@ -15,9 +14,9 @@ import { services } from "../../wire/services.ts";
 import type { Archive } from "../archive/format/archive.ts";
 import { timeOfRevision } from "../archive/read/marks.ts";
 import { overviewOf, timeText } from "../archive/read/overview.ts";
-import { findPoint, listingFor, type Target } from "../archive/read/points.ts";
+import { findPoint, listingFor, type Point, type Target } from "../archive/read/points.ts";
 import { type Workspace, withReplay, withSnapshotStore } from "../archive/restore/replay.ts";
-import { relationTo } from "./descent.ts";
+import { canFollow, compareKeys, type RunningCluster, withOwnPast } from "./descent.ts";
 import { clusterSource, type KeySource, storeSource } from "./key-source.ts";
 import { queryTimes, revisionAt, tryReadAt } from "./undo.ts";
 
@@ -38,7 +37,7 @@ export interface OldState {
   /** An upper bound on the time when the revision was written, if known. */
   readonly timeMs: number | undefined;
   readonly source: string;
-  /** Compares a key's current and old versions. Throws an Error if they show that the backup has a different history. */
+  /** Compares a key's current and old versions. Throws an Error if they show that the backup is of another timeline. */
   readonly checkHistory?: ((now: KeyValue, old: KeyValue | undefined) => void) | undefined;
 }
 
@@ -92,31 +91,43 @@ async function timeInCluster({ cluster }: OldStateOptions, revision: number): Pr
 
 /** The target must be on the cluster's timeline, or on a timeline that the cluster was restored from. */
 async function fromArchive<T>(archive: Archive, options: OldStateOptions, use: OnOldState<T>): Promise<T> {
-  const { cluster, client, target, workspace } = options;
+  const { target, workspace } = options;
   const overview = await overviewOf(archive, { from: listingFor(target) });
   const point = await findPoint(archive, target, { overview });
-  const { timeline, clusterId } = point.range;
+  const source = `timeline ${point.range.timeline} of the archive`;
+  const withState = <R>(at: Point, onState: (state: KeySource) => Promise<R>) =>
+    withReplay({ archive, point: at, workspace }, (replay) =>
+      onState(storeSource(replay, replay.store.currentRevision)),
+    );
+  const useState = async (reader: KeySource, { isShared } = { isShared: false }) => {
+    const timeMs = await timeOfRevision(archive, point, reader.revision);
+    const checkHistory = isShared ? checkerOf(options, source, reader.revision) : undefined;
+    return use({ reader, timeMs, source, checkHistory });
+  };
+  if (options.allowsOtherCluster) return withState(point, useState);
+  const cluster = await runningClusterOf(options);
+  const own = await withOwnPast({ overview, point, cluster, withState }, useState);
+  if (own !== undefined) return own.result;
+  const ids = `cluster ${point.range.clusterId}, and this cluster (${cluster.members[0]?.clusterId})`;
+  throw foreignError(
+    `${source} belongs to ${ids} is not known to descend from it: neither a recorded data directory nor the keys show that`,
+  );
+}
+
+async function runningClusterOf({ cluster, client, span }: OldStateOptions): Promise<RunningCluster> {
   const { header } = await client.call(services.cluster.memberList, { linearizable: false });
   const members = [{ header, directory: "" }, ...(await queryTimes(cluster, { revision: 1 }))].map((one) => ({
     ...{ clusterId: hexId(one.header?.clusterId ?? 0n), memberId: hexId(one.header?.memberId ?? 0n) },
     directory: one.directory || undefined,
   }));
-  const relation = relationTo(overview, { members, range: point.range });
-  const source = `timeline ${timeline} of the archive`;
-  if (relation === undefined) {
-    const what = `cluster ${clusterId}, and this cluster (${members[0]?.clusterId}) is not known to descend from it`;
-    rejectForeign(options, `${source} belongs to ${what}`);
-  }
-  return withReplay({ archive, point, workspace }, async ({ backend, store }) => {
-    const revision = store.currentRevision;
-    const timeMs = await timeOfRevision(archive, point, revision);
-    const isShared = revision <= (relation?.sharedRevision ?? 0);
-    const checkHistory = isShared ? checkerOf(options, source, revision) : undefined;
-    return use({ reader: storeSource({ backend, store }, revision), timeMs, source, checkHistory });
-  });
+  const stateAt = async (revision: number) => {
+    const isReadable = (await tryReadAt(client, span, revision)) !== undefined;
+    return clusterSource(client, isReadable ? revision : ((await tryReadAt(client, span, 0)) ?? 0));
+  };
+  return { members, span, stateAt };
 }
 
-/** Reads the old keys from a snapshot. A snapshot has no cluster ID, so it must share a member ID with this cluster. */
+/** Reads the old keys from a snapshot. It has no cluster ID, so it must share a member ID with this cluster, and fit its keys. */
 function fromSnapshot<T>(
   { path, revision: wanted }: { readonly path: string; readonly revision: number | undefined },
   options: OldStateOptions,
@@ -132,36 +143,34 @@ function fromSnapshot<T>(
       );
     const sourceIds = new Members(backend).list().map(({ id }) => id);
     const { members } = await client.call(services.cluster.memberList, { linearizable: false });
-    if (!members.some(({ ID }) => sourceIds.some((id) => hexId(id) === hexId(ID))))
-      rejectForeign(
-        options,
+    const isOwn = members.some(({ ID }) => sourceIds.some((id) => hexId(id) === hexId(ID)));
+    if (!isOwn && !options.allowsOtherCluster)
+      throw foreignError(
         `the snapshot comes from another cluster: none of its members (${sourceIds.map(hexId).join(", ")}) is in this one`,
       );
     const source = "the snapshot";
-    const [timeMs, checkHistory] = [
-      await timeInCluster(options, revision),
-      checkerOf(options, source, revision),
-    ];
-    return use({ reader: storeSource({ backend, store }, revision), timeMs, source, checkHistory });
+    const reader = storeSource({ backend, store }, revision);
+    const isContradicted = async () =>
+      (await compareKeys(await runningClusterOf(options), reader, 1)) === "contradicted";
+    if (!options.allowsOtherCluster && (await isContradicted()))
+      throw foreignError(
+        `${source} comes from another cluster or timeline: their keys at revision ${revision} differ`,
+      );
+    const timeMs = await timeInCluster(options, revision);
+    return use({ reader, timeMs, source, checkHistory: checkerOf(options, source, revision) });
   });
 }
 
-/** Clusters created with the same flags have the same IDs, so also check each key's create and mod revisions. */
+/** A copy of a data directory keeps its ID, and a comparison may end early, so each key of the undo is checked too. */
 function checkerOf(options: OldStateOptions, source: string, revision: number): OldState["checkHistory"] {
   return (now, old) => {
-    const isSameKey = now.createRevision > revision || old?.createRevision === now.createRevision;
-    const isSameValue =
-      now.modRevision > revision ||
-      (old !== undefined && old.modRevision === now.modRevision && equalBytes(old.value, now.value));
-    if (!isSameKey || !isSameValue)
-      rejectForeign(
-        options,
-        `${source} comes from another cluster or history: at revision ${revision}, it disagrees about ${keyText(now.key)}`,
+    if (!options.allowsOtherCluster && !canFollow(now, old, revision))
+      throw foreignError(
+        `${source} comes from another cluster or timeline: at revision ${revision}, it disagrees about ${keyText(now.key)}`,
       );
   };
 }
 
-function rejectForeign({ allowsOtherCluster }: OldStateOptions, text: string): void {
-  if (!allowsOtherCluster)
-    throw new Error(`${text}. Nothing was changed; to use it anyway, pass --allow-other-cluster`);
+function foreignError(text: string): Error {
+  return new Error(`${text}. Nothing was changed; to use it anyway, pass --allow-other-cluster`);
 }

@@ -164,6 +164,46 @@ test("undo reverts a single key or an escaped binary prefix, and skips a key tha
   assert.deepEqual(Object.keys(await valuesOf(root)).slice(0, -1), ["app/a", "app/ab", "app/z"]);
 });
 
+test("etcd: undo needs keys that prove the archive to be the cluster's, because a twin has the same IDs", async (t) => {
+  const dir = scratchDir(t);
+  const [location, snapshot] = [join(dir, "archive"), join(dir, "s.db")];
+  const theirs = await startMember(t, { kind: "etcd" });
+  const client = connect(t, theirs.clientUrl);
+  const compact = (revision: number) => etcdctl(theirs, "compact", `${revision}`);
+  startArchiver(t, [location, "--endpoints", theirs.clientUrl, "--etcd-data-dir", theirs.dataDir]);
+  await untilArchived([location], 1);
+  await put(client, "common", "");
+  await untilArchived([location], await put(client, "app/a", "theirs"));
+  await etcdctl(theirs, "snapshot", "save", snapshot);
+  await sleep(500);
+  const targets = [`--to-time=${new Date().toISOString()}`, "--to-revision=3"];
+  const undo = ["undo", "--prefix=app/", "--endpoints", theirs.endpoint];
+  const expectPreviews = async (revision: number) => {
+    await untilArchived([location], revision);
+    for (const target of targets)
+      assert.match(await mustRun([...undo, target, `--archive=${location}`, "--dry-run"]), /^1 to create/m);
+  };
+  await etcdctl(theirs, "del", "app/a");
+  await expectPreviews(4);
+  await compact(4);
+  await expectPreviews(4);
+  await theirs.kill();
+
+  const ours = await startMember(t, { kind: "etcd", ports: theirs.ports });
+  for (const key of ["common", "other", "other", "app/b", "app/b"]) await etcdctl(ours, "put", key, "");
+  const expectRejection = async (...flags: string[]) => {
+    const { code, stderr } = await runCommand([...undo, ...flags, "--yes"]);
+    assert.deepEqual([code, /Nothing was changed.* --allow-other-cluster/.test(stderr)], [1, true], stderr);
+  };
+  await expectRejection(targets[0] as string, `--archive=${location}`);
+  await compact(6);
+  for (const target of targets) await expectRejection(target, `--archive=${location}`);
+  await expectRejection(`--snapshot=${snapshot}`);
+  // The only key that is left is one that both clusters have, from before the target.
+  await etcdctl(ours, "del", "other");
+  await expectRejection("--to-revision=3", `--archive=${location}`);
+});
+
 test("undo rejects another cluster's archive or snapshot, even if that cluster has the same IDs", async (t) => {
   const dir = scratchDir(t);
   const [location, snapshot] = [join(dir, "archive"), join(dir, "s.db")];

@@ -1,12 +1,10 @@
-// Judges "latest" and undo's check of descent by what has really happened to the clusters. It reads no record's parent, and
+// Judges "latest" by what has really happened to the clusters. It reads no record's parent, and
 // shares no rule with the product.
 
-import { hexId } from "../../../node/lib/ids.ts";
 import { decodeRange, names, rangeNumberOf } from "../../../node/tools/archive/format/format.ts";
-import { relationTo } from "../../../node/tools/undo/descent.ts";
 import type { History } from "./cluster.ts";
 import type { FileInfo, State } from "./model.ts";
-import { type CheckContext, recoveryMs, type View } from "./rules.ts";
+import { type CheckContext, recoveryMs } from "./rules.ts";
 
 /** The archivers write their next segment within this time. */
 const forkMs = 5_000;
@@ -85,35 +83,4 @@ function restorableEndsOf({ env, model }: CheckContext): ReadonlyMap<History, nu
     ends.set(history, Math.max(ends.get(history) ?? 0, history.log[index - 1]?.revision ?? 0));
   }
   return ends;
-}
-
-/** Undo may use a range only if the cluster's data comes from it, and must use the one that is being written. */
-export function checkUndo({ env, model }: CheckContext, { overview }: View): void {
-  const newest = model.historyOf(overview.ranges.at(-1)?.record.id ?? "");
-  for (const history of env.histories.filter(({ endedMs }) => endedMs > env.trueMs)) {
-    const clusterId = hexId(history.origin.clusterId);
-    const members = history.members.map(({ id, directory }) => ({
-      clusterId,
-      memberId: hexId(id),
-      directory,
-    }));
-    // etcd reports no data directory. Only its keys, which are not modelled, tell it from an archived cluster with its ID.
-    if (members.length === 0 && history !== newest) continue;
-    const identities = members.length > 0 ? members : [{ clusterId, memberId: "1", directory: undefined }];
-    for (const { record: range } of overview.ranges) {
-      const source = model.historyOf(range.id) as History;
-      const relation = relationTo(overview, { members: identities, range });
-      const fail = (text: string) =>
-        env.fail(
-          "rule 1",
-          `undo in history ${history.origin.number} ${text} history ${source.origin.number}`,
-        );
-      env.count(
-        `undo: ${relation === undefined ? "rejected" : source === history ? "own timeline" : "ancestor"}`,
-      );
-      if (relation !== undefined && !history.descendsFrom(source)) fail("uses");
-      if (relation === undefined && range === overview.ranges.at(-1)?.record && source === history)
-        fail("rejects");
-    }
-  }
 }

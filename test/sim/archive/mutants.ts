@@ -79,8 +79,15 @@ export const mutants: readonly Mutant[] = [
     name: "undo uses any timeline of the archive",
     breaks: "rule 1",
     file: "../undo/descent.ts",
-    from: " || !tree.descendsFrom(timeline, other)",
-    to: "",
+    from: "tree.descendsFrom(one, other)",
+    to: "true",
+  },
+  {
+    name: "undo trusts a timeline with the cluster's IDs",
+    breaks: "rule 1",
+    file: "../undo/descent.ts",
+    from: "if (isProven) return",
+    to: "return",
   },
   {
     name: "retention deletes a parent that is still running",

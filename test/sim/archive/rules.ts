@@ -17,10 +17,11 @@ import {
 } from "../../../node/tools/archive/read/overview.ts";
 import { findPoint, type Target } from "../../../node/tools/archive/read/points.ts";
 import type { Committed, History } from "./cluster.ts";
-import { checkUndo, problemOfEnd, problemOfLatest } from "./descent.ts";
+import { problemOfEnd, problemOfLatest } from "./descent.ts";
 import type { SimEnvironment } from "./environment.ts";
 import type { Model, State } from "./model.ts";
 import { type File, MemoryStore } from "./storage.ts";
+import { checkUndo } from "./undo.ts";
 
 /** Time marks have a resolution of 100 ms. */
 const exactMs = 100;
@@ -138,7 +139,7 @@ function timeIn({ env }: CheckContext, { first, last }: Row): number {
 /** Restores random targets. Every point that `status` lists must be restored, or be rejected as ambiguous. */
 export async function checkRestores(context: CheckContext, view: View): Promise<void> {
   const { env } = context;
-  checkUndo(context, view);
+  await checkUndo(context, view);
   await restore(context, view, { kind: "latest" });
   await restore(context, view, { kind: "time", timeMs: env.trueMs - env.random.below(90_000) });
   const rows = rowsOf(view.overview.ranges);

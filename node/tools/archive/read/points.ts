@@ -286,7 +286,7 @@ function ambiguityText(
   return timelines.length > 1 ? `is on several timelines (${timelines.join(", ")})` : undefined;
 }
 
-function pointAt({ range, span }: Row, index: number): Point {
+export function pointAt({ range, span }: Row, index: number): Point {
   const base = must(
     span.bases.findLast(({ mark }) => mark.index <= index),
     "the span holds the index",

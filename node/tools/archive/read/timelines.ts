@@ -132,6 +132,14 @@ export function timelinesOfClusters(tree: Tree, clusterIds: readonly string[]): 
   return tree.timelines.filter(({ last }) => clusterIds.includes(last.record.clusterId));
 }
 
+/** Whether one of the ranges names the member's data directory. A member of etcd reports none. */
+export function recordsDirectory(
+  ranges: readonly RangeState[],
+  { memberId, directory }: { readonly memberId: string; readonly directory: string | undefined },
+): boolean {
+  return ranges.some(({ record }) => record.members.includes(`${memberId}:${directory}`));
+}
+
 /** Returns the timelines that may hold the newest data. */
 export function tipsOf(tree: Tree): readonly ArchiveTimeline[] {
   return tree.tips().filter(({ isEmpty }) => !isEmpty);
