@@ -114,6 +114,37 @@ test("a base snapshot that retention has deleted while an archiver could not loo
   assert.equal(stateOf(standby).lastDamageMs, undefined);
 });
 
+test("a writer that resumes after retention has deleted its next segment reports no damage", async () => {
+  const { env, write, stateOf, writer } = await start(2);
+  const { promise, resolve: resume } = Promise.withResolvers<void>();
+  let delayed = "";
+  env.bucket.onCreate = (name) => {
+    if (!name.endsWith(".seg") || delayed !== "") return undefined;
+    delayed = name;
+    return promise;
+  };
+  await write(env.windowMs);
+  const later = [...env.bucket.files].filter(([name]) => name.endsWith(".seg") && name > delayed);
+  for (let i = 0; i < 60 && env.bucket.files.has(delayed); i++) await write(1_000);
+  // Retention has got no further than to that segment.
+  for (const [name, file] of later) env.bucket.files.set(name, file);
+  resume();
+  await write(10_000);
+  assert.deepEqual([stateOf(writer).lastDamageMs, stateOf(writer).isStandby], [undefined, true]);
+});
+
+test("an archiver leaves a cluster that still runs, once its endpoint leads to the restored one", async () => {
+  const { env, stateOf, writer } = await start(1);
+  const old = env.main;
+  const { index, revision } = old.last;
+  const range = must(stateOf(writer).current, "it has a range").id;
+  const restoredFrom = { members: [], index, revision, range, lineage: [], replaces: [], endRevision: 0 };
+  const restored = env.create({ clusterId: 2n, size: 1, revision, parent: old, restoredFrom });
+  (writer.endpoints as Map<string, unknown>).set("member", () => restored.members);
+  await env.runFor(env.windowMs / 2);
+  assert.equal(stateOf(writer).current?.clusterId, "2");
+});
+
 test("an archiver without a member lists the archive no more often than one at work", async () => {
   const { env, writer } = await start(1);
   const listingsIn = async (durationMs: number) => {

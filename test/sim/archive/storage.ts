@@ -28,6 +28,8 @@ export interface Bucket {
   droppedWrites?: RegExp | undefined;
   /** A read of a file waits for the result. */
   onRead?: ((name: string) => Promise<void> | undefined) | undefined;
+  /** The creation of a file waits for the result. */
+  onCreate?: ((name: string) => Promise<void> | undefined) | undefined;
   listingCount?: number;
   readonly onWrite?: (name: string, file: File) => void;
   readonly onRemove?: (name: string, file: File) => void;
@@ -62,6 +64,7 @@ export class MemoryStore implements ArtifactStore {
     if (!isExclusive && (await this.exists())) return false;
     const held: Uint8Array[] = [];
     for await (const piece of pieces) held.push(piece);
+    if (this.#bucket.onCreate !== undefined) await this.#bucket.onCreate(this.#name);
     await this.#transmit(true);
     this.#checkPin();
     if (this.#bucket.falseConflicts?.test(this.#name)) return false;

@@ -287,7 +287,18 @@ export class RangeWriter {
     // Each retry rebuilds the segment, so that it includes the entries that arrived during a storage outage.
     const { count, checksum, stored } = await this.#options.withRetry(() => this.#createSegment());
     if (stored instanceof ArchiveError) return stored.message;
+    if (await this.#hasTailExpired()) return "the segment before the new one has been deleted";
     return this.#follow(stored, { count: stored.checksum === checksum ? count : 0 });
+  }
+
+  /** Retention frees the names of old segments, so a conditional write does not stop an archiver that was paused for a window. */
+  async #hasTailExpired(): Promise<boolean> {
+    const { archive, range, time, headIntervalMs, withRetry } = this.#options;
+    const { sequence } = this.#tail;
+    // The head's interval is at most a quarter of the window.
+    if (time.nowMs() - this.#writtenMs < 2 * headIntervalMs) return false;
+    if (sequence === 0) return ((await readHead(this.#options))?.sequence ?? 0) > 1;
+    return !(await withRetry(() => archive.at(names.segment(range.number, sequence)).exists()));
   }
 
   /** Moves the tail past a segment. `count` is the number of queued batches that it was built from. Returns a conflict. */

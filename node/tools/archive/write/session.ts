@@ -11,6 +11,7 @@ import { unknownCluster } from "../format/legacy.ts";
 import type { BaseRecord, CheckedFiles, RangeRecord } from "../format/records.ts";
 import type { Overview } from "../read/overview.ts";
 import type { ListScope, RangeState } from "../read/spans.ts";
+import { MismatchError } from "../source/connection.ts";
 import { type EntrySource, type MemberInfo, membersOf } from "../source/source.ts";
 import { sleep, type Time } from "../time.ts";
 import { isBaseDue, takeBase } from "./bases.ts";
@@ -215,8 +216,21 @@ async function checkRegularly(context: Context): Promise<string> {
     const isDoubtful = usesHostClock && (period?.skewMs ?? 0) !== 0;
     if (isDoubtful && (writer.role.isStandby || (await context.checkClock(ending.signal))))
       return "a trusted clock is available";
+    if (await hasMoved(context)) return "the endpoints lead to another cluster";
     const isOld = record.timeline !== ranges.at(-1)?.record.timeline;
     if (isOld && (await context.isSuperseded(ending.signal))) return "a member continues the newest timeline";
+  }
+}
+
+/** An open stream outlasts a change of DNS or of a Service, so only a new connection shows where the endpoints lead. */
+async function hasMoved({ source, record, writer, isConnected, ending }: Context): Promise<boolean> {
+  if (source.traits.isOneMember || !isConnected()) return false;
+  try {
+    (await source.connect({ ...record, ...writer.tail }, ending.signal)).client.close();
+    return false;
+  } catch (error) {
+    // The stream reports every other failure itself.
+    return error instanceof MismatchError && error.reason === "history";
   }
 }
 

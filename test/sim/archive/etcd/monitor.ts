@@ -241,7 +241,8 @@ export class Monitor {
     const env = this.#env;
     const { mark, rangeId } = decodeBase(file.bytes, name);
     const snapshot = env.bucket.files.get(name.replace("json", "db"));
-    if (snapshot !== undefined && textOf(snapshot.bytes) !== `${history.origin.number} ${mark.index}`)
+    const isAsWritten = snapshot !== undefined && !this.#model.damaged.has(snapshot);
+    if (isAsWritten && textOf(snapshot.bytes) !== `${history.origin.number} ${mark.index}`)
       env.fail(
         "rule 6",
         `${name} belongs to history ${history.origin.number}, but holds "${textOf(snapshot.bytes)}"`,
