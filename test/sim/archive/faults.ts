@@ -144,6 +144,9 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
         env.trace("the lost site returns");
         for (const member of old.members) old.start(member);
         archiveElsewhere(context, () => old);
+        // A restored cluster that is not archived yet now runs beside its parent as a drill does, so the manual asks for consent.
+        const isArchived = context.model.present.some(({ history }) => history === env.main);
+        if (env.main.descendsFrom(old) && env.main !== old && !isArchived) consent(context);
       });
       return restored;
     });
@@ -163,6 +166,12 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
       // A twin that is filled again reaches the indexes and revisions of the first cluster.
       for (let count = env.chance(2) ? length + env.between(-20, 5) : 0; count > 0; count--)
         twin.append("write");
+      // Its purged WALs then show no difference, and the members that the archive knows may be away.
+      if (env.chance(2)) {
+        for (let count = 0; count < 30; count++) twin.append("write");
+        for (const member of twin.members) member.firstIndex = twin.log.length - 1;
+        stop(context, size > 1 ? twin.members.slice(0, 1) : [], env.random.below(60_000));
+      }
       return twin;
     });
   },

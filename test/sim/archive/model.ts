@@ -11,6 +11,7 @@ import {
   rangeNumberOf,
   unmarkedNameOf,
 } from "../../../node/tools/archive/format/format.ts";
+import type { RangeRecord } from "../../../node/tools/archive/format/records.ts";
 import type { Point } from "../../../node/tools/archive/read/points.ts";
 import { unpackEntries } from "../../../node/wire/packed-entries.ts";
 import type { Committed, History } from "./cluster.ts";
@@ -52,6 +53,7 @@ export class Model {
   readonly #bootstraps = new Map<File, History>();
   readonly #env: () => SimEnvironment;
   readonly #ranges = new Map<string, History>();
+  readonly #timelines = new Map<number, Set<History>>();
   /** The files of the bucket in which each range began. */
   readonly #volumes = new Map<string, Bucket["files"]>();
 
@@ -117,7 +119,7 @@ export class Model {
 
   #onRange(name: string, file: File): void {
     const env = this.#env();
-    const { id, members, reason, parent } = decodeRange(file.bytes, name);
+    const { id, members, reason, parent, timeline } = decodeRange(file.bytes, name);
     if (this.#ranges.has(id)) return;
     this.#volumes.set(id, env.bucket.files);
     const history =
@@ -127,6 +129,7 @@ export class Model {
       );
     if (history === undefined) throw new Error(`${name} names no data directory`);
     env.count(`range: ${reason}${reason === "restore" && parent === null ? " without descent" : ""}`);
+    this.#checkLinks(history, { name, timeline, reason, parent });
     const owners = this.present.filter(({ kind }) => kind === "base").map((info) => info.history);
     const rootOf = (one: History): History => (one.origin.parent ? rootOf(one.origin.parent) : one);
     // A snapshot names only its members, which are the same after a cluster is recreated empty.
@@ -143,6 +146,26 @@ export class Model {
     if (owners.length > 0 && !isRelated && !wasEmptied && !this.adopted.has(history.origin.clusterId))
       env.fail("rule 3", `history ${history.origin.number} is archived without consent`);
     this.#ranges.set(id, history);
+  }
+
+  /** A timeline holds one history, and its parent is one that its data comes from. */
+  #checkLinks(
+    history: History,
+    {
+      name,
+      timeline,
+      reason,
+      parent,
+    }: Pick<RangeRecord, "timeline" | "reason" | "parent"> & { name: string },
+  ): void {
+    const env = this.#env();
+    const fail = (text: string) => env.fail("rule 1", `${name} of history ${history.origin.number} ${text}`);
+    const linked = typeof parent === "object" && parent !== null && this.#ranges.get(parent.rangeId);
+    if (linked && !history.descendsFrom(linked)) fail(`has history ${linked.origin.number} as its parent`);
+    const owners = this.#timelines.get(timeline) ?? new Set();
+    // While a volume is unmounted, another cluster can take a timeline's number.
+    if (reason === "gap" && !owners.has(history)) fail(`continues timeline ${timeline} of another history`);
+    this.#timelines.set(timeline, owners.add(history));
   }
 
   /** A file may be deleted once a later base snapshot of its history, or of a descendant, covers a whole window. */

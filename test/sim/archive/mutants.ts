@@ -54,6 +54,14 @@ export const mutants: readonly Mutant[] = [
     to: "return tree.timelines.findLast(({ last }) => last.record.members.includes(backup.members[0]));",
   },
   {
+    name: "after a gap, any member with the cluster's IDs continues the timeline",
+    seedsMax: 10_000,
+    breaks: "rule 1",
+    file: "write/choose-cluster.ts",
+    from: "recordsDirectory(own, member) ?",
+    to: "true ?",
+  },
+  {
     name: "a restore replaces a parent that has taken writes since",
     breaks: "rule 1",
     file: "write/restored-member.ts",

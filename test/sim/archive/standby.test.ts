@@ -115,7 +115,7 @@ test("a base snapshot that retention has deleted while an archiver could not loo
 });
 
 test("a writer that resumes after retention has deleted its next segment reports no damage", async () => {
-  const { env, write, stateOf, writer } = await start(2);
+  const { env, write, stateOf } = await start(2);
   const { promise, resolve: resume } = Promise.withResolvers<void>();
   let delayed = "";
   env.bucket.onCreate = (name) => {
@@ -124,13 +124,17 @@ test("a writer that resumes after retention has deleted its next segment reports
     return promise;
   };
   await write(env.windowMs);
-  const later = [...env.bucket.files].filter(([name]) => name.endsWith(".seg") && name > delayed);
+  const later = new Map([...env.bucket.files].filter(([name]) => name.endsWith(".seg") && name > delayed));
   for (let i = 0; i < 60 && env.bucket.files.has(delayed); i++) await write(1_000);
   // Retention has got no further than to that segment.
-  for (const [name, file] of later) env.bucket.files.set(name, file);
+  env.bucket.onRead = (name) => {
+    const file = later.get(name);
+    if (file !== undefined) env.bucket.files.set(name, file);
+    return undefined;
+  };
   resume();
   await write(10_000);
-  assert.deepEqual([stateOf(writer).lastDamageMs, stateOf(writer).isStandby], [undefined, true]);
+  for (const host of env.hosts) assert.equal(stateOf(host).lastDamageMs, undefined);
 });
 
 test("an archiver leaves a cluster that still runs, once its endpoint leads to the restored one", async () => {

@@ -47,9 +47,8 @@ export async function compareDirectory(
   const recorded = timeline
     .flatMap(recordedDirectoriesOf)
     .findLast((one) => memberOf(one) === memberOf(directory));
-  if (recorded !== undefined) return recorded === directory ? "same" : "other";
-  // A timeline without a base snapshot holds nothing that another history could displace.
-  return timeline.some(({ bases }) => bases.length > 0) ? "unknown" : "same";
+  if (recorded === undefined) return "unknown";
+  return recorded === directory ? "same" : "other";
 }
 
 /** Returns the IDs of the members that a range knows. Its record learns of a new one only with the next base snapshot. */

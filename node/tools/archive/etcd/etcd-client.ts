@@ -1,5 +1,5 @@
-// The requests that the archiver sends to a member of etcd: Status, MemberList, one Range and Snapshot. Each connection
-// also sends one request that only etcdlike knows.
+// The requests that the archiver sends to a member of etcd: Status, MemberList, one Range, a list of alarms and Snapshot. Each
+// connection also sends one request that only etcdlike knows.
 
 import type { MemberClient } from "../../../common/etcd-client/member-client.ts";
 import { compareVersions, isVersionTooNew, parseVersion } from "../../../core/membership/cluster-version.ts";
@@ -9,7 +9,7 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { hexId } from "../../../lib/ids.ts";
 import { BoltReader } from "../../../storage/bbolt/reader.ts";
 import { codecs } from "../../../wire/codecs.ts";
-import type { Origin, ResponseHeader } from "../../../wire/rpc.ts";
+import { AlarmAction, type Origin, type ResponseHeader } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
 import { storedOriginOf } from "../../datadir/stored-origin.ts";
 import { isEtcdlike } from "../../snapshot/server-kind.ts";
@@ -20,6 +20,7 @@ import { etcdlikeSuffix } from "./release-checks.ts";
 const timeoutMs = 5_000;
 const oldestVersion = { major: 3, minor: 5 };
 const barrierRequest = codecs.RangeRequest.create({ key: utf8("etcdlike-archive"), countOnly: true });
+const alarmListRequest = codecs.AlarmRequest.create({ action: AlarmAction.GET });
 
 export interface EtcdStatus {
   readonly header: ResponseHeader;
@@ -45,6 +46,8 @@ export interface EtcdClient {
   status(stop: AbortSignal): Promise<EtcdStatus>;
   /** Resolves when the member has applied every entry that was committed before the call. */
   readBarrier(stop: AbortSignal): Promise<void>;
+  /** Adds an entry that changes nothing to the Raft log, as `etcdctl endpoint health` does. Resolves when it is applied. */
+  addEntry(stop: AbortSignal): Promise<void>;
   /** Returns the IDs of the cluster's members, in hexadecimal. */
   members(stop: AbortSignal): Promise<readonly string[]>;
   snapshot(expectedBytes: number, stop: AbortSignal): Promise<EtcdSnapshot>;
@@ -71,6 +74,9 @@ export function etcdClientOf(client: MemberClient, scratchDir: string): EtcdClie
     },
     async readBarrier(stop) {
       await client.call(services.kv.range, barrierRequest, timeoutMs, stop);
+    },
+    async addEntry(stop) {
+      await client.call(services.maintenance.alarm, alarmListRequest, timeoutMs, stop);
     },
     async members(stop) {
       const list = await client.call(services.cluster.memberList, { linearizable: false }, timeoutMs, stop);

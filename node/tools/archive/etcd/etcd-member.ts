@@ -74,8 +74,11 @@ export class EtcdMember {
   #lastBarrierMs = 0;
   #clockOffsetMs = Number.NaN;
   #client: EtcdClient | undefined;
-  /** The last index of the WAL when the member first responded on this connection. */
-  #connectedIndex = Number.POSITIVE_INFINITY;
+  /**
+   * A stale WAL can have the member's IDs, index, term and revision, but it never grows. "read": it was read to its end after the
+   * member had responded. "grown": it has had new records since.
+   */
+  #walProof: "none" | "read" | "grown" = "none";
   #failure: Error | undefined;
   #changed = Promise.withResolvers<void>();
 
@@ -103,9 +106,9 @@ export class EtcdMember {
     return this.#watermark;
   }
 
-  /** Whether the WAL has grown on this connection. Until then, it may be a stale one that ends where the member is. */
+  /** Whether the WAL has grown since the last outage, which shows that it is the member's. */
   get hasGrown(): boolean {
-    return this.wal.lastIndex > this.#connectedIndex;
+    return this.#walProof === "grown";
   }
 
   /** Throws the reason why the member cannot be polled. */
@@ -133,6 +136,7 @@ export class EtcdMember {
       } finally {
         this.#client?.close();
         [this.#client, this.#barrier, this.#status] = [undefined, undefined, undefined];
+        this.#walProof = "none";
       }
       const hasMarks = this.#marks !== undefined && time.nowMs() - this.#lastBarrierMs <= outageMs;
       await sleep(time, hasMarks ? reconnectMs.withMarks : reconnectMs.later, stop).catch(() => {});
@@ -176,6 +180,7 @@ export class EtcdMember {
     if (this.#failure instanceof UnknownEntryError) throw this.#failure;
     const walIndex = this.wal.committedIndex;
     const hasGrown = await this.#readWal(stop);
+    if (hasGrown && this.#walProof === "read") this.#walProof = "grown";
     const barrier = this.#takeBarrier();
     const isBusy = this.wal.committedIndex - walIndex >= busyCommitCount;
     const isSettled = this.wal.committedIndex === this.wal.lastIndex && (this.#marks?.isSettled ?? true);
@@ -187,6 +192,10 @@ export class EtcdMember {
     } else if (isBusy) {
       const { timeMs } = this.#readClock();
       this.#marks?.addCommit({ timeMs, commitIndex: this.wal.committedIndex });
+    }
+    if (this.#walProof === "none") {
+      await this.#readWal(stop);
+      if (this.#status !== undefined) this.#walProof = "read";
     }
     this.#advanceWatermark();
     this.#startBarrier(client, stop);
@@ -201,7 +210,7 @@ export class EtcdMember {
       if (progress === "restarted") {
         this.#dropMarks();
         [this.#barrier, this.#status, this.#applied] = [undefined, undefined, undefined];
-        this.#idleState = undefined;
+        [this.#idleState, this.#walProof] = [undefined, "none"];
       }
       if (progress === "restarted" || count % 8 === 7)
         await sleep(time, progress === "read" ? 0 : pollMs, stop);
@@ -221,7 +230,6 @@ export class EtcdMember {
   #noteStatus(status: EtcdStatus, barrier: Barrier | undefined): void {
     const before = this.#status;
     this.#status = status;
-    if (before === undefined) this.#connectedIndex = this.wal.lastIndex;
     // etcd sets the term after the applied index, so one response can pair an index with the term before it.
     if (before?.term === status.term) {
       this.#applied = { index: before.appliedIndex, term: before.term };
@@ -246,7 +254,10 @@ export class EtcdMember {
     const hasJumped = Math.abs(timeMs - nowMs - this.#clockOffsetMs) >= clockJumpMsMin;
     this.#clockOffsetMs = timeMs - nowMs;
     if (hasJumped) this.#barrier = undefined;
-    if (hasJumped || nowMs - this.#lastBarrierMs > outageMs) this.#dropMarks();
+    const isOutage = nowMs - this.#lastBarrierMs > outageMs;
+    // The client reconnects by itself, so another member may have taken the endpoint while this process was paused.
+    if (isOutage && this.#marks !== undefined) this.#walProof = "none";
+    if (hasJumped || isOutage) this.#dropMarks();
     return { timeMs, hasJumped };
   }
 
@@ -266,18 +277,18 @@ export class EtcdMember {
     this.#lastBarrierMs = nowMs;
     this.#marks ??= new PolledMarks();
     this.#awaited.push({ startedMs, timeMs, index: commitIndex });
-    if (!(this.#failure instanceof UnknownEntryError)) this.#failure = undefined;
+    if (this.hasGrown && !(this.#failure instanceof UnknownEntryError)) this.#failure = undefined;
   }
 
   #advanceWatermark(): void {
     const { wal } = this;
-    const reachedIndex = wal.isCaughtUp ? Math.min(wal.committedIndex, this.#marks?.finalIndex ?? 0) : 0;
+    const reachedIndex = this.hasGrown ? Math.min(wal.committedIndex, this.#marks?.finalIndex ?? 0) : 0;
     this.#watermark = this.#awaited.findLast(({ index }) => index <= reachedIndex) ?? this.#watermark;
     this.#awaited = this.#awaited.filter(({ index }) => index > reachedIndex);
     const [oldest] = this.#awaited;
     if (oldest === undefined || this.#awaited.length <= missedBarriersMax) return;
     if (wal.metadata === undefined) throw this.#wrongWal("it has no WAL segments");
-    if (!wal.isCaughtUp || wal.committedIndex < oldest.index)
+    if (!this.hasGrown || wal.committedIndex < oldest.index)
       throw this.#wrongWal(
         `it has not changed or is damaged, and ends with entry ${wal.lastIndex}, but the member is at entry ${oldest.index}`,
       );
@@ -308,7 +319,12 @@ export class EtcdMember {
       started: { startedMs, timeMs: time.wallMs(), ...indexes },
     };
     this.#barrier = barrier;
-    client.readBarrier(stop).then(
+    const read = async () => {
+      await client.readBarrier(stop);
+      // The WAL of an idle cluster would not grow.
+      if (!this.hasGrown) await client.addEntry(stop);
+    };
+    read().then(
       () => Object.assign(barrier, { outcome: "done" }),
       (error: Error) => Object.assign(barrier, { outcome: error }),
     );

@@ -111,7 +111,7 @@ export class WalSource implements SourceTraits {
     let sent: Watermark | undefined;
     for (;;) {
       const { status, applied } = member;
-      if (member.marks !== marks || status === undefined)
+      if (member.marks !== marks || status === undefined || !member.hasGrown)
         throw new Error("the member was out of touch with its cluster, or the clock has jumped");
       // The cursor reads no further while it has committed entries, so that its memory stays bounded.
       const isAtEnd = cursor.committedIndex < cursor.nextIndex && !cursor.read();
@@ -130,7 +130,7 @@ export class WalSource implements SourceTraits {
         const packed = packEntries(entries.map(withoutToken));
         const { header, commitIndex, version } = status;
         const directory = `${hexId(header.memberId)}:${directoryId}`;
-        const wal = { commitIndex, version, dataDir, directory, hasGrown: member.hasGrown };
+        const wal = { commitIndex, version, dataDir, directory };
         const fields = { header, wal, startIndex, completeMs, greeting, totals: undefined };
         yield { ...fields, entries: packed, marks: marks.within(startIndex, endIndex) };
         greeting = undefined;

@@ -20,9 +20,6 @@ export class WalTail {
   #identity: string | undefined;
   #cursor: WalCursor | undefined;
   #metadata: WalMetadata | undefined;
-  /** The last index when the end of the WAL was first reached. */
-  #firstEndIndex: number | undefined;
-  #hasGrown = false;
   #restartCount = 0;
 
   constructor(files: WalFiles) {
@@ -50,14 +47,6 @@ export class WalTail {
     return this.#cursor?.lastRequestIndex;
   }
 
-  /**
-   * Whether the member that writes this WAL has caught up with it. A stale WAL can end with entries that a restored cluster
-   * with the same IDs has yet to reach, and whose indexes and terms it will repeat.
-   */
-  get isCaughtUp(): boolean {
-    return this.#hasGrown || this.committedIndex >= (this.#firstEndIndex ?? Number.POSITIVE_INFINITY);
-  }
-
   /** Reads a slice of the WAL. Throws WrongWalError, UnknownEntryError or the disk's error. */
   read(): TailProgress {
     this.#checkIdentity();
@@ -66,21 +55,16 @@ export class WalTail {
     const cursor = this.#cursor;
     if (cursor === undefined) return "atEnd";
     try {
-      if (!cursor.read()) {
-        this.#firstEndIndex ??= cursor.lastIndex;
-        return "atEnd";
-      }
+      if (!cursor.read()) return "atEnd";
     } catch (error) {
       if (error instanceof RewrittenError) this.#cursor = undefined;
       else if (error instanceof LostRecordsError) this.#cursor = this.#open({ segmentsBack: 1 });
       else throw error;
       this.#checkpoints.length = 0;
-      [this.#firstEndIndex, this.#hasGrown] = [undefined, false];
       this.#restartCount++;
       return "restarted";
     }
     this.#metadata = cursor.metadata ?? this.#metadata;
-    this.#hasGrown = this.#firstEndIndex !== undefined;
     this.#addCheckpoint(cursor.checkpoint);
     return "read";
   }

@@ -16,8 +16,6 @@ export interface WalOwner extends Place {
   /** The commit index that the member reported together with the header's revision. */
   readonly commitIndex: number;
   readonly version: string;
-  /** Whether the WAL has grown since the archiver connected to the member. A stale one never does. */
-  readonly hasGrown: boolean;
 }
 
 /** The streams behave as the methods of the service etcdlikepb.Archive. */

@@ -321,13 +321,7 @@ export class Archiver {
     );
     return survey(
       this.#source,
-      {
-        endpoints,
-        archive: this.#archive,
-        overview: { ...this.#overview, ranges },
-        adopted,
-        ownRangeId: this.#ownRangeId,
-      },
+      { endpoints, archive: this.#archive, overview: { ...this.#overview, ranges }, adopted },
       stop,
     );
   }

@@ -12,7 +12,7 @@ import type { Archive } from "../format/archive.ts";
 import type { Mark, RangeRecord } from "../format/records.ts";
 import type { Overview } from "../read/overview.ts";
 import type { RangeState } from "../read/spans.ts";
-import { endOf, endsOfReplaced, lastRangesOf, timelineOf } from "../read/timelines.ts";
+import { endOf, endsOfReplaced, lastRangesOf, recordsDirectory, timelineOf } from "../read/timelines.ts";
 import { MismatchError } from "../source/connection.ts";
 import { ForcedError } from "../source/continuity.ts";
 import { type EntrySource, type MemberInfo, mismatchOf } from "../source/source.ts";
@@ -61,13 +61,11 @@ export async function survey(
     archive,
     overview,
     adopted,
-    ownRangeId,
   }: {
     readonly endpoints: readonly string[];
     readonly archive: Archive;
     readonly overview: Overview;
     readonly adopted: string | undefined;
-    readonly ownRangeId: string | undefined;
   },
   stop: AbortSignal,
 ): Promise<Survey> {
@@ -83,7 +81,7 @@ export async function survey(
           .filter((one) => one.member.clusterId === member.clusterId)
           .map((one) => one.member.memberId);
         if (round > 0 && seen.includes(member.memberId)) continue;
-        const option = await candidateOf(member, { archive, overview, source, ownRangeId, stop });
+        const option = await candidateOf(member, { archive, overview, source, stop });
         if (isBest(option) || (overview.ranges.length === 0 && adopted === undefined))
           return { options: [option], failures: [] };
         options.push(option);
@@ -104,8 +102,10 @@ export async function survey(
     options.some(
       ({ member }) => member.clusterId === range?.record.clusterId && mismatchOf(member, range.record),
     );
-  const rankOf = ({ kind, member }: Candidate) =>
-    kindsByRank.indexOf(kind) - (member.clusterId === adopted ? kindsByRank.length : 0);
+  const rankOf = ({ kind, member, isUnproven }: Candidate) =>
+    kindsByRank.indexOf(kind) +
+    (isUnproven ? 0.5 : 0) -
+    (member.clusterId === adopted ? kindsByRank.length : 0);
   const valid = options.filter((one) => one.kind === "restored" || !isRecreated(one));
   return { options: valid.sort((a, b) => rankOf(a) - rankOf(b)), failures: [...failures.values()] };
 }
@@ -114,8 +114,6 @@ interface Context {
   readonly archive: Archive;
   readonly overview: Overview;
   readonly source: EntrySource;
-  /** The ID of the last range that this process has created. */
-  readonly ownRangeId: string | undefined;
   readonly stop: AbortSignal;
 }
 
@@ -128,8 +126,7 @@ async function candidateOf(member: MemberInfo, context: Context): Promise<Candid
   for (const range of lastRanges) {
     if (mismatchOf(member, range.record) !== undefined || isOfOtherForcedCluster(member, range)) continue;
     const isNewest = range === lastRanges[0];
-    const blocker =
-      (await blockerOf(range, member, context.source, context.stop)) ?? unprovenWalOf(member, range, context);
+    const blocker = await blockerOf(range, member, context.source, context.stop);
     if (blocker === undefined) {
       await confirmContinuation(member, range, context);
       return { kind: isNewest ? "continued" : "returned", member, range };
@@ -142,10 +139,10 @@ async function candidateOf(member: MemberInfo, context: Context): Promise<Candid
   return afterGap ?? { member, ...(await restoreOf(member, context)) };
 }
 
-/** Checks that a WAL which continues the range is the running member's, and records that. */
+/** Checks the revision of a member whose WAL continues the range, and records its directory. */
 async function confirmContinuation(member: MemberInfo, range: RangeState, context: Context): Promise<void> {
   if (member.wal === undefined) return;
-  if (!fitsRevisions(member, rangesOfTimeline(range, context))) throw staleWalError(member, range);
+  if (!fitsRevisions(member, rangesOfTimeline(range, context))) throw revisionError(member, range);
   await acceptDirectory(context.archive, member.wal, rangesOfTimeline(range, context));
   await recordPlace(context.archive, member.wal, range);
 }
@@ -159,7 +156,8 @@ async function gapOf(
   const { archive } = context;
   const { wal, greeting } = member;
   const own = rangesOfTimeline(range, context);
-  const directory = wal === undefined ? "same" : await compareDirectory(archive, wal, own);
+  const served = recordsDirectory(own, member) ? "same" : "unknown";
+  const directory = wal === undefined ? served : await compareDirectory(archive, wal, own);
   const isContradicted = blocker.reason === "history" || !fitsRevisions(member, own);
   if (wal !== undefined && directory === "same" && isContradicted) await rejectDirectory(archive, wal, range);
   // A timeline of etcd names no member/origin, so its IDs also fit the cluster that was restored from it.
@@ -192,8 +190,8 @@ function forcedCandidateOf(
 }
 
 /**
- * Whether the revision of a member whose WAL is read can follow the timeline's states. The WAL alone cannot show that: after a
- * restore into another directory, the old WAL has the IDs of the running member, and by chance its index and term.
+ * Whether the revision of a member whose WAL is read can follow the timeline's states. The WAL alone cannot show that after a gap,
+ * or if the range's last entry has no request ID.
  */
 function fitsRevisions({ revision, wal }: MemberInfo, timeline: readonly RangeState[]): boolean {
   if (wal === undefined) return true;
@@ -203,20 +201,9 @@ function fitsRevisions({ revision, wal }: MemberInfo, timeline: readonly RangeSt
   return timeline.flatMap(marksOf).every(fits);
 }
 
-/**
- * A WAL that has not grown with its member may be stale. Only a revision in the archive can then show that the member has the
- * range's entries. Without one, the member gets a range that begins at the WAL's end, and so takes no entry from it.
- */
-function unprovenWalOf({ wal }: MemberInfo, range: RangeState, context: Context): Blocker | undefined {
-  if (wal === undefined || wal.hasGrown || range.record.id === context.ownRangeId) return undefined;
-  const marks = rangesOfTimeline(range, context).flatMap(marksOf);
-  if (marks.some(({ isLowerBound }) => !isLowerBound)) return undefined;
-  return { reason: "gap", message: "the range has no base snapshot, and the WAL has not been seen to grow" };
-}
-
-function staleWalError({ endpoint, revision }: MemberInfo, { record }: RangeState): Error {
+function revisionError({ endpoint, revision }: MemberInfo, { record }: RangeState): Error {
   return new Error(
-    `the WAL continues timeline ${record.timeline}, but revision ${revision} of ${endpoint} cannot: is --etcd-data-dir the directory of the running member?`,
+    `the WAL continues timeline ${record.timeline}, but revision ${revision} of ${endpoint} cannot`,
   );
 }
 

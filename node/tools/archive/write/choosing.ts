@@ -11,7 +11,7 @@
 import { archivedPeersOf, hasLostPeers } from "../etcd/directories.ts";
 import type { RangeRecord } from "../format/records.ts";
 import type { RangeState } from "../read/spans.ts";
-import { directoryOf, isRejectedLogin, type MemberInfo } from "../source/source.ts";
+import { isRejectedLogin, type MemberInfo } from "../source/source.ts";
 import type { Candidate, Survey } from "./choose-cluster.ts";
 import { type Activity, type Intervals, idleDeadlineMsOf, uploadSlackMs } from "./standby.ts";
 
@@ -93,18 +93,13 @@ function claimStep(
   const { kind, member } = best;
   const { clusterId } = member;
   if (facts.isUnclaimed || kind === "continued") return undefined;
-  // After a gap, a member whose data directory is recorded can still show that the cluster was created again.
-  if (kind === "gap")
-    return mayWait && !facts.options.some(isRecorded) ? { phase: "awaitEndpoint" } : undefined;
+  // After a gap, a member that does not respond may have a recorded data directory.
+  if (kind === "gap") return mayWait && best.isUnproven ? { phase: "awaitEndpoint" } : undefined;
   const isAdopted = clusterId === facts.adoptedCluster;
   if (!isAdopted && (kind === "foreign" || facts.isCopy))
     return { phase: "foreign", error: foreignErrorOf(best, facts.newest), clusterId };
   const parentStep = isRestored(best) && !facts.isCopy ? awaitParentStep(facts) : undefined;
   return parentStep ?? (mayWait && !isAdopted ? { phase: "awaitEndpoint" } : undefined);
-}
-
-function isRecorded({ kind, member, range }: Candidate): boolean {
-  return kind === "gap" && range?.record.members.includes(directoryOf(member)) === true;
 }
 
 function awaitParentStep(facts: Facts): Step | undefined {

@@ -49,6 +49,7 @@ export function clientOf(env: SimEnvironment, endpoint: Endpoint, time: Time): E
   return {
     status: (stop) => request((member) => status(env, member), stop),
     readBarrier: (stop) => request((member) => linearizableRead(env, member), stop),
+    addEntry: (stop) => request(listAlarms, stop),
     members: (stop) => request((member) => memberList(endpoint, member), stop),
     snapshot: (_, stop) => request((member) => snapshot(env, endpoint, member), stop),
     close() {},
@@ -91,6 +92,14 @@ function* linearizableRead(env: SimEnvironment, member: Member): Steps<void> {
   // The read index comes with the next Ready, so the WAL write of the current one ends first.
   for (const { ready } = member; ready !== undefined && member.ready === ready;) yield 10;
   while (member.readableIndex < index) yield 10;
+}
+
+/** A proposal is lost if the leader changes, and the request then times out. */
+function* listAlarms(member: Member): Steps<void> {
+  yield* delayBy(() => member.faults.lagMs);
+  while (member.cluster.leader === undefined || !member.isConnected) yield 250;
+  const data = member.cluster.propose("request");
+  while (!member.log.slice(0, member.readableIndex).some((entry) => entry.data === data)) yield 10;
 }
 
 function* memberList(endpoint: Endpoint, { cluster }: Member): Steps<readonly string[]> {

@@ -162,10 +162,12 @@ export class EtcdCluster {
     for (let i = 0; i < writeCount; i++) member.append(this.#proposalOf("write"));
   }
 
-  /** The proposal is lost if there is no leader. */
-  propose(kind: Proposal): void {
-    this.leader?.append(this.#proposalOf(kind));
+  /** Returns the entry's data. The proposal is lost if there is no leader. */
+  propose(kind: Proposal): Uint8Array | undefined {
+    const proposal = this.leader && this.#proposalOf(kind);
+    if (proposal !== undefined) this.leader?.append(proposal);
     this.#broadcast();
+    return proposal?.data;
   }
 
   kindOf({ data }: Entry): Proposal | undefined {

@@ -109,9 +109,7 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
   const knownRevision = history.last.revision;
   const exchange = () => {
     env.count(`etcd: restore with origin: ${originPlace}`);
-    // A known limit: a stale WAL passes as the member's while both have the same IDs, index, term and revision.
-    const isTwin = revision === history.origin.revision;
-    const [isSameId, bump] = [!env.chance(4), isTwin || env.chance(2) ? 1_000 : 0];
+    const [isSameId, bump] = [!env.chance(4), env.chance(2) ? 1_000 : 0];
     deployment.restore({ backup, knownRevision, originPlace, isInPlace, isSameId, bump });
     if (env.chance(2)) env.after(2_000, () => deployment.burst(env.between(1, 40)));
     if (!isInPlace)
@@ -128,7 +126,7 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
 
 /**
  * Restores the cluster into other directories while its archivers are down, and lets it become idle at the index where the old
- * WALs end. In a young cluster, the terms are equal too.
+ * WALs end. In a young cluster, the terms are equal too, and without a bump, the revisions.
  */
 function reachStaleWal(context: EtcdContext): void {
   const { env, deployment } = context;
@@ -141,13 +139,17 @@ function reachStaleWal(context: EtcdContext): void {
     if (deployment.cluster.history !== history || history.endedMs <= env.trueMs) return;
     const { index, revision } = history.last;
     const ids = members.map(({ id }) => hexId(id));
-    const backup = { members: ids, index, revision, range: "", lineage: [], replaces: [], endRevision: 0 };
+    const bump = env.chance(2) ? 1_000 : 0;
+    const source = bump > 0 ? { index, revision } : { index: 1, revision: history.origin.revision };
+    const backup = { members: ids, ...source, range: "", lineage: [], replaces: [], endRevision: 0 };
     deployment.cluster.end();
-    const way = { originPlace: "none", isInPlace: false, isSameId: true, bump: 1_000 } as const;
+    const way = { originPlace: "none", isInPlace: false, isSameId: true, bump } as const;
     deployment.restore({ backup, knownRevision: revision, ...way });
     const { cluster } = deployment;
     env.after(4_000, () => {
-      for (let count = index - cluster.history.last.index; count > 0; count--) cluster.propose("write");
+      const { last } = cluster.history;
+      for (let count = 0; count < index - last.index; count++)
+        cluster.propose(last.revision + count < revision + bump ? "write" : "request");
     });
     undoAfter(context, env.between(12_000, 25_000), () => remount(context));
   });

@@ -45,12 +45,6 @@ export class Machine implements LocalEtcd, Endpoint {
     return this.#mounted.directory !== this.member.directory;
   }
 
-  /** While a stale WAL ends at the member's index, only the next entry shows that it has stopped. */
-  get isNoticeablyStale(): boolean {
-    const last = this.#mounted.directory?.wal.written.findLast((one) => one.kind === "entry");
-    return this.isStale && last?.entry.index !== this.member.commit;
-  }
-
   open(time: Time): EtcdMember {
     const [volume, seen] = [this.volume, new Set<DataDirectory | undefined>()];
     [this.#mounted, this.#seen] = [volume, seen];

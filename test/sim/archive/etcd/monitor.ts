@@ -34,8 +34,6 @@ const staleMsMax = 15_000;
 const electionMs = 2_500;
 
 export class Monitor {
-  /** The histories whose range began at an entry of a stale WAL. That passes while both end at the same index and term. */
-  readonly misanchored = new Set<History>();
   readonly #env: SimEnvironment;
   readonly #model: Model;
   readonly #deployment: Deployment;
@@ -104,8 +102,7 @@ export class Monitor {
       this.#clockOffsetsMs.set(machine, host?.offsetMs ?? 0);
       if (hasJumped || machine.failsSnapshots) this.#extraBaseMs = env.trueMs;
       // A jump of the clock discards a read barrier.
-      if (isRunning)
-        this.#checkStale(machine, process, { isStale: isServed && !hasJumped && machine.isNoticeablyStale });
+      if (isRunning) this.#checkStale(machine, process, { isStale: isServed && !hasJumped && isStale });
       const isHealthy = isRunning && isServed && isStorageHealthy && !isStale && host?.offsetMs === 0;
       if (!isHealthy || this.#covering.get(machine) !== process) this.#covering.delete(machine);
       if (isHealthy && !this.#covering.has(machine) && this.#hasCaughtUp(process))
@@ -187,9 +184,6 @@ export class Monitor {
     const history = this.#model.historyOf(id) as History;
     this.#noteArchived(history, lastIndex);
     this.#env.count(`etcd: range: ${reason}`);
-    const archived = this.#deployment.machines.filter(({ host }) => host?.process !== undefined);
-    if (archived.some((machine) => machine.isStale && !machine.isNoticeablyStale))
-      this.misanchored.add(history);
     if (this.#isUnknownSplit(history, members))
       this.#env.count("etcd: unknown member of a split restored cluster");
     else this.#failIfCovered(`${name} begins, with the reason "${reason}"`);

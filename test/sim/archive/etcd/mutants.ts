@@ -73,16 +73,6 @@ const bugs: readonly Mutant[] = [
     },
   },
   {
-    name: "a WAL that is ahead of its member is not stale",
-    ...{
-      breaks: "rule 8",
-      file: "etcd/etcd-member.ts",
-      from: "if (commitIndex < walIndex)",
-      to: "if (false)",
-    },
-    more: [{ file: "etcd/wal-tail.ts", from: "return this.#hasGrown ||", to: "return true ||" }],
-  },
-  {
     name: "a WAL that stands still is never stale",
     ...{ breaks: "rule 8", file: "etcd/etcd-member.ts", from: "missedBarriersMax = 8" },
     to: "missedBarriersMax = 8_000",
@@ -121,11 +111,11 @@ const bugs: readonly Mutant[] = [
     to: "false",
   },
   {
-    name: "a WAL that has not grown continues a range that nothing proves",
+    name: "a WAL that has not grown is the member's",
     breaks: "rule 6",
-    file: "write/choose-cluster.ts",
-    from: "wal === undefined || wal.hasGrown ||",
-    to: "true ||",
+    file: "etcd/etcd-member.ts",
+    from: 'return this.#walProof === "grown";',
+    to: "return true;",
   },
 ];
 

@@ -90,7 +90,7 @@ async function checkTimes(context: EtcdContext, view: View): Promise<void> {
 }
 
 async function runWithoutFaults(context: EtcdContext): Promise<void> {
-  const { env, model, deployment, repairs, monitor } = context;
+  const { env, model, deployment, repairs } = context;
   if (env.failures.length > 0) return;
   env.trace("the faults end");
   for (const repair of repairs) repair();
@@ -100,7 +100,7 @@ async function runWithoutFaults(context: EtcdContext): Promise<void> {
     const isKnown = model.present.some(
       ({ history, rangeId }) => history === env.main || rangeId === restoredFrom?.range,
     );
-    if (isKnown && model.lossMs < 0 && !monitor.misanchored.has(env.main))
+    if (isKnown && model.lossMs < 0)
       env.fail("rule 3", `history ${number} is not archived without consent: ${problemsOf(context)}`);
     env.count("etcd: consent");
     for (const host of hostsOf(context)) consent({ ...context, host });
