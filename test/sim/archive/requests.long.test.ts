@@ -1,4 +1,4 @@
-// What `archive log` and an undo read of a long archive, counted in requests to the storage.
+// What `archive log`, an undo and idle archivers cost, counted in requests to the storage.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -18,6 +18,7 @@ import {
   writeBusyArchive,
 } from "../../../node/tools/archive/testing/busy-archive.ts";
 import { isBaseDue } from "../../../node/tools/archive/write/bases.ts";
+import { SimEnvironment } from "./environment.ts";
 import { type File, MemoryStore } from "./storage.ts";
 
 const startMs = Date.UTC(2027, 0, 1);
@@ -109,4 +110,22 @@ test("a base snapshot is due after 4,000 segments, unless it would be large besi
   const isDue = (sequence: number, ratio: number) =>
     isBaseDue(range, { ...tail, sequence, totalBytes: ratio * snapshotBytes }, Infinity);
   assert.deepEqual([isDue(3_999, 4), isDue(4_000, 3), isDue(4_000, 4)], [false, false, true]);
+});
+
+test("three archivers of an idle cluster cost at most 1.5 times as much as one", async () => {
+  const costOf = async (count: number) => {
+    let writeCount = 0;
+    const env = new SimEnvironment({ seed: 2, source: "service" }, { onWrite: () => writeCount++ });
+    Object.assign(env, { windowMs: 7 * 86_400_000, baseIntervalMs: 86_400_000, segmentIntervalMs: 3_000 });
+    Object.assign(env.main, { append() {} });
+    for (let i = 0; i < count; i++) env.addHost(new Map([["member", () => env.main.members]]));
+    await env.runFor(70_000);
+    // S3 charges 12.5 times as much for a write or a listing as for a read.
+    const cost = () => 12.5 * (writeCount + (env.bucket.listingCount ?? 0)) + (env.bucket.readCount ?? 0);
+    const before = cost();
+    await env.runFor(15 * 60_000);
+    return cost() - before;
+  };
+  const [one, three] = [await costOf(1), await costOf(3)];
+  assert.ok(three <= 1.5 * one, `${three} against ${one}`);
 });

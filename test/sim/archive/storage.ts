@@ -31,6 +31,7 @@ export interface Bucket {
   /** The creation of a file waits for the result. */
   onCreate?: ((name: string) => Promise<void> | undefined) | undefined;
   listingCount?: number;
+  readCount?: number;
   readonly onWrite?: (name: string, file: File) => void;
   readonly onRemove?: (name: string, file: File) => void;
 }
@@ -81,6 +82,7 @@ export class MemoryStore implements ArtifactStore {
 
   async *read(): AsyncGenerator<Uint8Array> {
     await this.#transmit(false);
+    this.#bucket.readCount = (this.#bucket.readCount ?? 0) + 1;
     if (this.#bucket.onRead !== undefined) await this.#bucket.onRead(this.#name);
     const file = this.#bucket.files.get(this.#name);
     if (file === undefined) throw new MissingArtifact(this.#name);

@@ -30,10 +30,11 @@ const minuteMs = 60_000;
 const pruneWaitMs = { first: minuteMs, usual: 60 * minuteMs, afterFailure: 5 * minuteMs };
 /**
  * With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. A
- * standby makes only those.
+ * standby makes every third of those, so that three archivers of an idle cluster cost less than 1.5 times as much as one.
  */
 const checkSegmentIntervals = 20;
 export const deepCheckEvery = 5;
+const standbyDeepCheckEvery = 3;
 /** On shutdown, the archiver waits this long to receive the entries that are already committed. */
 const drainTimeoutMs = 5_000;
 export const replacedText = "the location has become another directory, as after a mount or an unmount";
@@ -182,6 +183,12 @@ export function checkIntervalMsOf({ segmentIntervalMs, windowMs }: ArchiveSettin
   return Math.min(checkSegmentIntervals * segmentIntervalMs, Math.max(1_000, windowMs / 4), minuteMs);
 }
 
+/** Even a standby checks the archive four times per window. */
+function standbyCheckEveryOf(settings: ArchiveSettings): number {
+  const fitting = Math.floor(settings.windowMs / 4 / (deepCheckEvery * checkIntervalMsOf(settings)));
+  return Math.max(1, deepCheckEvery * Math.min(fitting, standbyDeepCheckEvery));
+}
+
 /** Retention deletes a base snapshot together with its segments, so a short window needs frequent snapshots. */
 export function baseIntervalMsOf({ baseIntervalMs, windowMs }: ArchiveSettings): number {
   return Math.min(baseIntervalMs, windowMs);
@@ -193,11 +200,10 @@ async function checkRegularly(context: Context): Promise<string> {
   const { usesHostClock } = context.source.traits;
   const intervalMs = checkIntervalMsOf(context);
   const known = new Set(context.overview().ranges.map((one) => one.record.id));
-  const maySkip = deepCheckEvery * intervalMs <= context.windowMs / 4;
   for (let count = 1; ; count++) {
     await rewriteLostRecords(context).catch((error: Error) => report("retention", error));
     await sleep(time, intervalMs, ending.signal);
-    if (writer.role.isStandby && maySkip && count % deepCheckEvery !== 0) continue;
+    if (writer.role.isStandby && count % standbyCheckEveryOf(context) !== 0) continue;
     const { sequence, period } = writer.tail;
     const other = usesHostClock ? "storage" : "archiver";
     const skew = `the member's clock differs from the ${other}'s by ${(period?.skewMs ?? 0) / 1000} s`;
