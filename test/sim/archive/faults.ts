@@ -121,7 +121,11 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
     stop(context, [context.env.pick(context.env.main.members) as Member], context.env.random.below(8_000)),
   "the cluster is away": (context) =>
     stop(context, context.env.main.members, context.env.random.below(2 * context.env.windowMs)),
-  "the WALs are purged": ({ env }) => {
+  "the WALs are purged": ({ env, host }) => {
+    if (env.main.hasQuorum && env.chance(2)) {
+      env.restart(host, env.random.below(4_000));
+      for (let count = 0; count < 5; count++) env.main.append("write");
+    }
     for (const member of env.main.members) member.firstIndex = env.main.log.length - 1;
   },
   "the cluster is restored": (context) => {

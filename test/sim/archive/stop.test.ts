@@ -49,7 +49,7 @@ test("a stop between two sessions stores the entries too", async () => {
   const host = env.addHost(new Map([["member", () => other.members]]));
   host.adopted = other;
   env.restart(host, 0);
-  const hasEnded = () => /archiver 1: stopped writing the range/.test(log());
+  const hasEnded = () => /archiver 1: stopped writing the timeline/.test(log());
   for (let i = 0; i < 1_000 && !hasEnded(); i++) await env.runFor(200);
   assert.ok(hasEnded());
   env.main.append("write");
@@ -115,7 +115,7 @@ test("a stop fails while the archiver rejects its cluster, and the log says why 
   env.main.end();
   env.main = env.create({ clusterId: 2n, size: 1, revision: 1 });
   await env.runFor(10_000);
-  assert.match(log(), /stopped writing the range.*no member continues/);
+  assert.match(log(), /stopped writing the timeline.*no member continues/);
   assert.match(await stop(), /not stored: .*the location belongs to cluster 1/);
 });
 

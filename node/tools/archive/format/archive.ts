@@ -89,7 +89,7 @@ export class Archive {
     if (bytes === undefined) throw new ArchiveError(`${name} is missing`);
     const segment = decodeSegment(bytes, name);
     const { rangeId, sequence: own } = segment.header;
-    if (rangeId !== range.id) throw new ArchiveError(`${name} belongs to another archive or range`);
+    if (rangeId !== range.id) throw new ArchiveError(`${name} belongs to another archive or timeline`);
     if (own !== sequence) throw new ArchiveError(`${name} is repeated or swapped: it holds segment ${own}`);
     return segment;
   }

@@ -205,7 +205,7 @@ function baseErrorOf(
     marked,
   }: { name: string; range: RangeRecord; sizes: ReadonlyMap<string, number>; marked: ReadonlySet<string> },
 ): string | undefined {
-  if (base.rangeId !== range.id) return `${name} belongs to another archive or range`;
+  if (base.rangeId !== range.id) return `${name} belongs to another archive or timeline`;
   if (names.base(range.number, base) !== name)
     return `${name} is misplaced: it describes the snapshot at index ${base.mark.index}`;
   const snapshot = names.snapshot(range.number, base);

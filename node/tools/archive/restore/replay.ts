@@ -126,7 +126,7 @@ async function replayTo<T>(
       if (isDone) break;
     }
     if (!isDone && isEndUnknown && end.revision !== undefined) {
-      const last = `range ${range.number} ends with revision ${replay.store.currentRevision}`;
+      const last = `its writes end with revision ${replay.store.currentRevision}`;
       throw new ArchiveError(`the archive does not hold revision ${end.revision}: ${last}`);
     }
     if (!isDone) throw new ArchiveError(`${names.segment(range.number, lastSequence + 1)} is missing`);

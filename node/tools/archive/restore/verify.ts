@@ -60,7 +60,7 @@ export async function verifyArchive(
       const first = span.bases[0] as BaseRecord;
       let previous: string | undefined;
       for (let sequence = first.sequence; sequence <= span.lastSequence; sequence++) {
-        onProgress(`checking segment ${sequence} of ${span.lastSequence} in range ${record.number}`);
+        onProgress(`checking segment ${sequence} of ${span.lastSequence} in timeline ${record.timeline}`);
         const expected = [
           previous,
           ...span.bases.filter((base) => base.sequence === sequence).map((base) => base.previous),

@@ -196,7 +196,8 @@ export class Archiver {
         const { reason, isComplete } = await runSession(options, choice, stop);
         this.#unstoredReason = isComplete ? undefined : reason;
         if (isComplete && stop.aborted) return;
-        log.info("stopped writing the range", { range: choice.range.record.number, reason });
+        const { number: range, timeline } = choice.range.record;
+        log.info("stopped writing the timeline", { range, timeline, reason });
         if (isLast) return;
       }
       // After a stop, one more attempt follows at once, because sessions also end in normal operation.
@@ -257,7 +258,7 @@ export class Archiver {
         const fields = { range: number, timeline, "after-index": session.writer.tail.lastIndex };
         if (this.#session?.record.id !== id) this.#options.log.info("archiving", fields);
         this.#session = session;
-        this.#unstoredReason = "the range was still being written";
+        this.#unstoredReason = "the timeline was still being written";
         if (this.#range !== undefined) this.#readBack?.onListed(this.#range);
       },
     };
@@ -292,7 +293,7 @@ export class Archiver {
     });
     while (!replaced.aborted) {
       unstoredReason = this.#unstoredReason;
-      this.#unstoredReason ??= "no range is being written";
+      this.#unstoredReason ??= "no timeline is being written";
       const choice = await chooser.round();
       if (choice !== undefined) return choice;
     }

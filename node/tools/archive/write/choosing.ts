@@ -173,7 +173,7 @@ function foreignErrorOf(candidate: Candidate, newest: RangeRecord | undefined): 
       `Use another location. If it replaces that cluster, ${consent}`,
     );
   if (newest?.clusterId !== clusterId) return reject(`the location belongs to cluster ${newest?.clusterId}`);
-  return reject(`cluster ${clusterId} has started again empty, or its history differs from the archived one`);
+  return reject(`cluster ${clusterId} has started again empty, or does not continue the archived timeline`);
 }
 
 /** A member that waits for the others is usually archived by them. That is not so if it has left their cluster. */

@@ -32,7 +32,7 @@ export async function finalProblemOf(check: FinalCheck): Promise<string | undefi
 
 async function problemOf({ written, list, readBack }: FinalCheck, stop: AbortSignal) {
   const range = await list(stop);
-  if (range === undefined) return `${unrestorableText}: their range is missing`;
+  if (range === undefined) return `${unrestorableText}: their timeline is missing`;
   if (!range.isRestorable) {
     const damage = range.damage.filter((one) => isBlocking(range, one)).map(({ text }) => text);
     return `${unrestorableText}: ${damage.join("; ") || "there is no base snapshot yet"}`;

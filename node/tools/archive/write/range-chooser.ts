@@ -241,8 +241,7 @@ export class RangeChooser {
     onCreated(record);
     const { number: range, timeline, clusterId: cluster } = record;
     const fields = { range, timeline, cluster, reason: candidate.blocker };
-    if (isAfterGap(record))
-      log.warn("the archive has a gap; starting a new range with a base snapshot", fields);
+    if (isAfterGap(record)) log.warn("the archive has a gap; going on with a new base snapshot", fields);
     else if (record.reason === "first" || record.parent !== null) log.info("starting a new timeline", fields);
     else
       log.warn(

@@ -110,7 +110,7 @@ export class RangeWriter {
       this.#conflict = otherHistoryText;
       this.end();
     }
-    if (this.#isEnding) throw new Error("the range is no longer written");
+    if (this.#isEnding) throw new Error("the archiver has stopped writing the timeline");
     const last = this.#queue.at(-1);
     const rest = batchAfter(batch, this.#tail.lastIndex);
     const { completeMs, connectedMs } = batch;
@@ -263,7 +263,7 @@ export class RangeWriter {
 
   async #waitUntil(isReached: () => boolean): Promise<void> {
     while (!isReached()) {
-      if (this.#isEnding) throw new Error("the range is no longer written");
+      if (this.#isEnding) throw new Error("the archiver has stopped writing the timeline");
       await this.#changed.promise;
     }
   }

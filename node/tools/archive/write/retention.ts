@@ -27,7 +27,7 @@ export async function prune(
   const shared = [start?.range, ...(start?.expired ?? [])].find((range) => range?.hasForeignBases);
   if (shared !== undefined)
     throw new Error(
-      `range ${shared.record.number} has base snapshots of another archive: move them away, so that retention can go on`,
+      `the files of timeline ${shared.record.timeline} include base snapshots of another archive: move them away, so that retention can go on`,
     );
   let count = await deleteRanges(archive, start?.expired ?? [], stop);
   if (start !== undefined) count += await deleteBefore(archive, start.range, start.base, stop);

@@ -152,7 +152,7 @@ export async function runSession(
   const loops = [
     source
       .follow(from, (batch) => writer.add(batch), signal)
-      .then(() => "no member continues the range with the same entries and times"),
+      .then(() => "no member continues the timeline with the same entries and times"),
     writer.run(),
     ...[checkRegularly, takeBases, pruneRegularly].map((loop) => loop(context)),
   ];
@@ -213,7 +213,8 @@ async function checkRegularly(context: Context): Promise<string> {
     );
     const { ranges } = await context.withRetry(() => refresh(count % deepCheckEvery === 0 ? "base" : "end"));
     const range = state();
-    if (ranges.some((one) => !known.has(one.record.id))) return "another archiver has started a range";
+    if (ranges.some((one) => !known.has(one.record.id)))
+      return "another archiver has started a timeline, or has gone on after a gap";
     if (range === undefined) continue;
     if (!writer.role.isStandby && writer.isIdle && range.lastSequence > writer.tail.sequence)
       writer.role.noteWrite(range.tail?.writerId);

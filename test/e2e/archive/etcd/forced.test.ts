@@ -151,7 +151,7 @@ test("after one force, a second forced member of the old cluster needs consent",
   await eventually("the archiver decides", () =>
     /"archiving"|new timeline|--adopt-cluster/.test(second.stderr),
   );
-  assert.match(second.stderr, /its history differs from the archived one/);
+  assert.match(second.stderr, /does not continue the archived timeline/);
   await mustRun(["archive", "status", location, "--check"]);
 });
 

@@ -229,7 +229,7 @@ test("the archiver of a stopped cluster does not bring back its deleted timeline
   await eventually("the archiver misses its member", async () => (await gaugeOf(port, "failures")) > 0);
   await mustRun(["archive", "delete", location, "--timeline=2", "--yes"]);
   await eventually("the archiver sees the deletion", async () => (await gaugeOf(port, "restorable")) === 0);
-  await stopArchiver(archiver, /their range is missing/);
+  await stopArchiver(archiver, /their timeline is missing/);
   const numbers = readdirSync(join(location, "ranges")).map((name) => name.slice(0, 6));
   assert.deepEqual(new Set(numbers), new Set(["000001"]));
   await mustRun(["archive", "restore", location, "--out", join(dir, "latest.db")]);
