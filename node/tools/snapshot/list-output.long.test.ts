@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchDir } from "../../lib/testing/scratch.ts";
@@ -122,7 +122,11 @@ test("--latest names the newer files that it skips, whichever part of them is lo
     assert.deepEqual(await skipped(...argv), ["chosen", ["gone", "cut"], ["no-manifest", "empty-manifest"]]);
   // The restore has left the skipped files behind, as long as its record exists.
   assert.deepEqual((await skipped("verify", `--scratch-dir=${scratchDir(t)}`))[1], undefined);
-  for (const name of readdirSync(dir)) if (name.endsWith(".restore.json")) rmSync(join(dir, name));
+  const listed = (await run("list", dir, "--wide")).stdout;
+  const [, timeline] =
+    /^\S+ +db\/c(?: +-){6} +(\w+) +\S+ \(the record of a restore\)$/m.exec(listed) ?? assert.fail(listed);
+  const deleted = await run("delete", dir, `--timeline=${timeline}`);
+  assert.deepEqual(JSON.parse(deleted.stdout), { timeline, deleted: 0, deletedRecord: true });
   const earlier = await skipped("verify", `--scratch-dir=${scratchDir(t)}`, "--before=2026-03-04T00:00:00Z");
   assert.deepEqual(earlier, ["chosen", ["gone"], undefined]);
   writeFileSync(join(dir, "gone.manifest.json"), "");

@@ -25,6 +25,14 @@ export function snapshotTable(folder: Folder, { isWide }: ListOptions): string {
   return tableText([
     headings.toSpliced(-1, 0, "KEYS", "TIMELINE"),
     ...listed.map((one) => cellsOf(one).toSpliced(-1, 0, one.manifest?.totalKeys, timelines.get(one.name))),
+    // Such a timeline has no snapshot yet, but may be one of the choices.
+    ...folder.restores.map(({ takenAt, cluster, clusterId, timeline, name }) => [
+      secondsText(Date.parse(takenAt)),
+      cluster ?? clusterId,
+      ...new Array<undefined>(headings.length - 2).fill(undefined),
+      timeline,
+      `${name} (the record of a restore)`,
+    ]),
   ]);
 }
 
@@ -34,10 +42,14 @@ function timelineIdsOf(folder: Folder): ReadonlyMap<string, string> {
   return new Map(timelines.flatMap(({ id, snapshots }) => snapshots.map(({ name }) => [name, id] as const)));
 }
 
+function secondsText(timeMs: number): string {
+  return new Date(timeMs).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
 function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] {
   const { name, sizeBytes, manifest, problem } = one;
   return [
-    new Date(takenMsOf(one)).toISOString().replace(/\.\d+Z$/, "Z"),
+    secondsText(takenMsOf(one)),
     manifest?.cluster ?? manifest?.clusterId,
     manifest?.revision,
     sizeBytes,

@@ -50,7 +50,7 @@ export const list: Command = {
   wordCount: [1, 1],
   flags: {
     wide: {
-      help: "also print each snapshot's number of keys and timeline, and the snapshots whose file is missing",
+      help: "also print each snapshot's number of keys and timeline, the snapshots whose file is missing, and the records of restores",
     },
     ...formatFlag,
     ...storageFlags,
@@ -196,7 +196,11 @@ async function deleteTimeline({ given, words }: Context, id: string): Promise<Re
   // The oldest go first, so that an interruption leaves the timeline's newest snapshots.
   for (const { name } of snapshots) await deleteSnapshot(dir.extendedBy(name));
   await removeRestoreRecords(dir, folder, timeline.id);
-  return { timeline: timeline.id, deleted: snapshots.length };
+  return {
+    timeline: timeline.id,
+    deleted: snapshots.length,
+    ...(timeline.record && { deletedRecord: true }),
+  };
 }
 
 /** Credentials that may only delete cannot tell, so a failed request counts as a file that exists. */

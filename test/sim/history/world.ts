@@ -251,7 +251,7 @@ export class World {
     const { pods, clusterId: stoppedId, nowMs } = this.run.sim;
     pods.lost.add(uid);
     const clusterId = `ab${this.#stalled.add(name).size}`;
-    const { replaced = new Set(), past = [], restored } = this.#beginnings.get(name) ?? {};
+    const { replaced = new Set<string>(), past = [], restored } = this.#beginnings.get(name) ?? {};
     if (!this.bucket.mayMark) return;
     restored?.record?.({
       cluster: "default/c",
