@@ -14,7 +14,7 @@ import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
 import { needsLoginCheck } from "../model/restore-login.ts";
-import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
+import { hasEnded, type Restore, type Schedule, type Snapshot } from "../model/snapshot-objects.ts";
 import { dbBytesBoundOf, maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
 import { lineageOf } from "../model/timelines.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
@@ -277,6 +277,14 @@ export async function reconcileRestore(
     restore,
     cluster,
     snapshots: snapshotsIn(caches, namespace),
+    schedules: [...caches.schedules()].filter(({ metadata }) => metadata.namespace === namespace),
+    hasSuccessor: [...caches.restores()].some(
+      ({ metadata, spec, status }) =>
+        metadata.namespace === namespace &&
+        metadata.name !== name &&
+        spec.clusterRef.name === restore.spec.clusterRef.name &&
+        !hasEnded(status),
+    ),
     jobs: await jobsFor(ports, restore),
     ...(await unreachableVolumesFor(ports, restore, cluster)),
   };

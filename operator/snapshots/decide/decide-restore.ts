@@ -1,6 +1,6 @@
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
-import { secondTime } from "../../lib/time.ts";
+import { isWithin, secondTime } from "../../lib/time.ts";
 import { causeOf } from "../../model/causes.ts";
 import { conditionOf } from "../../model/conditions.ts";
 import { fileNameOf } from "../../model/damaged-snapshots.ts";
@@ -17,12 +17,15 @@ import {
   type Problem,
   precedesDeletion,
   type Restore,
+  type Schedule,
   type Snapshot,
 } from "../../model/snapshot-objects.ts";
+import { maxDbBytesOf, scaledTimeoutOf } from "../../model/time-limits.ts";
 import { restoreJobNameOf } from "../../render/agent-job.ts";
 import { findSourceOfRestore, type SourceResult } from "../../render/restore-source.ts";
 import { type ConditionUpdate, complete, rejectionIn, verified, withConditions } from "./conditions.ts";
 import type { Obstacle } from "./decide-snapshot.ts";
+import { awaitedLocationsOf } from "./first-backups.ts";
 import { logPositionsOf, type UnreachableVolume } from "./log-positions.ts";
 
 export interface RestoreObservation {
@@ -30,6 +33,10 @@ export interface RestoreObservation {
   readonly restore: Restore;
   readonly cluster: Cluster | undefined;
   readonly snapshots: readonly Snapshot[];
+  /** The schedules of the namespace. */
+  readonly schedules?: readonly Schedule[];
+  /** Whether another restore of the cluster has not ended. It waits for this one. */
+  readonly hasSuccessor?: boolean;
   /** The Jobs labeled with the restore's name. They may belong to an earlier restore of the same name. */
   readonly jobs: readonly JobFact[];
   /** A problem that keeps the restore's Job from running, such as a missing Secret. */
@@ -52,6 +59,7 @@ export interface RestoreDecision {
 
 /** The restore is polled at this interval, because changes to the cluster do not enqueue it. */
 const waitMs = 5_000;
+const firstBackupTimeoutSeconds = 300;
 
 export function decideRestore(observation: RestoreObservation): RestoreDecision {
   const decision = decideProgress(observation);
@@ -93,10 +101,7 @@ function decideProgress(observation: RestoreObservation): RestoreDecision {
   if (cluster.status?.lastRestore?.uid === restore.metadata.uid) {
     const { completedAt, warning, refusal } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
-    const { missingRecord: _, ...data } = cluster.status.restoredData ?? {};
-    const restored = `the cluster was restored to ${restoredDataText({ ...restore.status, ...data })}`;
-    const done = complete("True", "Restored", warning === undefined ? restored : `${restored}. ${warning}`);
-    return withoutAction(observation, { phase: "Succeeded", completedAt, ...data }, done);
+    return decideCompletion(observation, cluster, { completedAt, warning });
   }
   const { operation } = cluster.status ?? {};
   if (operation?.type === "Restore" && operation.runUid === restore.metadata.uid) {
@@ -130,6 +135,36 @@ function decideProgress(observation: RestoreObservation): RestoreDecision {
   if (conditionOf(restore, "Verified")?.status === "True")
     return cleanUp(observation) ?? polling(observation);
   return decideTrialRestore(observation);
+}
+
+/** The cluster serves by now. The restore is complete once the loss of that cluster would not bring back the discarded data. */
+function decideCompletion(
+  observation: RestoreObservation,
+  cluster: Cluster,
+  { completedAt, warning }: { readonly completedAt: string; readonly warning: string | undefined },
+): RestoreDecision {
+  const { restore, nowMs, snapshots, schedules = [], hasSuccessor } = observation;
+  const { missingRecord: _, ...data } = cluster.status?.restoredData ?? {};
+  const restored = `the cluster was restored to ${restoredDataText({ ...restore.status, ...data })}`;
+  const awaited = awaitedLocationsOf({ cluster, schedules, snapshots }, sourceOfRestore(observation)?.source);
+  const uris = awaited.map(({ uri }) => uri).join(" and ");
+  const timeoutMs = 1000 * scaledTimeoutOf(firstBackupTimeoutSeconds, maxDbBytesOf(cluster));
+  if (
+    awaited.some(({ hasFailed }) => !hasFailed) &&
+    !hasSuccessor &&
+    isWithin(timeoutMs, completedAt, nowMs)
+  ) {
+    const waiting = complete(
+      "False",
+      "Restoring",
+      `${restored}, and serves. Waiting for its first backup in ${uris}`,
+    );
+    return polling(observation, { phase: "Restoring", ...data }, waiting);
+  }
+  const unrecorded =
+    uris && `It has no backup in ${uris} yet, so a recovery from there would get the discarded data`;
+  const done = complete("True", "Restored", [restored, warning, unrecorded].filter(Boolean).join(". "));
+  return withoutAction(observation, { phase: "Succeeded", completedAt, ...data }, done);
 }
 
 /** An object that was recreated from a backup never runs. It only reports the outcome of the original. */

@@ -69,7 +69,7 @@ const damageWindowMs = 6 * 3_600_000;
 
 export function archiveConditionOf(
   { cluster, nowMs }: Observation,
-  { archive }: ClusterStatus,
+  { archive, clusterId }: ClusterStatus,
 ): readonly ClusterConditionOf<"ArchiveReady">[] {
   if (cluster.spec.backup?.continuous === undefined) return [];
   const { isRestorable, archivedUntil = "", damage = [], lastDamageAt = "" } = archive ?? {};
@@ -89,6 +89,8 @@ export function archiveConditionOf(
   }
   if (!isRestorable)
     return update("NotRestorable", "the latest state cannot be restored", ...damage, message);
+  if ((archive?.clusterId ?? clusterId) !== clusterId)
+    return update("NoReport", "the archive has no backup of the restored cluster yet", message);
   if (!isWithin(lagMsMax, archivedUntil, nowMs))
     return update("Lagging", `the archive has no writes after ${archivedUntil}`, message);
   if (damage.length > 0 || isWithin(damageWindowMs, lastDamageAt, nowMs))
