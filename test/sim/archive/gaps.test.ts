@@ -7,7 +7,7 @@ import { SimEnvironment } from "./environment.ts";
 
 for (const isTwin of [false, true]) {
   const result = isTwin
-    ? "a twin whose recorded member is away begins a root"
+    ? "a twin whose recorded member is away needs consent, and begins a root"
     : "the cluster continues its timeline";
   test(`after a gap, ${result}`, async () => {
     const env = new SimEnvironment({ seed: 2, source: "service" }, {});
@@ -24,6 +24,10 @@ for (const isTwin of [false, true]) {
     for (let i = 0; i < 50; i++) cluster.append("write");
     for (const member of cluster.members) member.firstIndex = cluster.log.length - 1;
     env.start(host);
+    await env.runFor(35_000);
+    assert.equal(host.process?.archiver.state.foreignCluster, isTwin ? "2" : undefined);
+    host.adopted = cluster;
+    env.restart(host, 0);
     await env.runFor(35_000);
     const { number, timeline, parent } = must(host.process?.archiver.state.current, "it has a range");
     assert.deepEqual([number, timeline, parent], [2, isTwin ? 2 : 1, null]);

@@ -93,13 +93,14 @@ function claimStep(
   const { kind, member } = best;
   const { clusterId } = member;
   if (facts.isUnclaimed || kind === "continued") return undefined;
-  // After a gap, a member that does not respond may have a recorded data directory.
-  if (kind === "gap") return mayWait && best.isUnproven ? { phase: "awaitEndpoint" } : undefined;
+  if (kind === "gap" && !best.isUnproven) return undefined;
   const isAdopted = clusterId === facts.adoptedCluster;
-  if (!isAdopted && (kind === "foreign" || facts.isCopy))
+  // An archiver that sees the whole cluster can wait for a recorded member to return, and then continue the timeline.
+  const isUnknown = kind === "gap" && member.wal === undefined && !mayWait;
+  if (!isAdopted && (kind === "foreign" || facts.isCopy || isUnknown))
     return { phase: "foreign", error: foreignErrorOf(best, facts.newest), clusterId };
   const parentStep = isRestored(best) && !facts.isCopy ? awaitParentStep(facts) : undefined;
-  return parentStep ?? (mayWait && !isAdopted ? { phase: "awaitEndpoint" } : undefined);
+  return parentStep ?? (mayWait && (!isAdopted || kind === "gap") ? { phase: "awaitEndpoint" } : undefined);
 }
 
 function awaitParentStep(facts: Facts): Step | undefined {
@@ -171,6 +172,11 @@ function foreignErrorOf(candidate: Candidate, newest: RangeRecord | undefined): 
     return reject(
       "it is a copy of a cluster that has been archived here while the copy ran",
       `Use another location. If it replaces that cluster, ${consent}`,
+    );
+  if (candidate.kind === "gap")
+    return reject(
+      "the archive has a gap, and has recorded the data directory of no member that responds, so this may be another cluster with the same IDs",
+      `Start the other members, or ${consent}`,
     );
   if (newest?.clusterId !== clusterId) return reject(`the location belongs to cluster ${newest?.clusterId}`);
   return reject(`cluster ${clusterId} has started again empty, or does not continue the archived timeline`);
