@@ -36,18 +36,19 @@ async function checkTarget(
     const state = await model.replay(archive, point);
     return use(stateOf(state.history, state.entry.revision));
   };
-  const cluster = clusterOf(history, compactRevision);
+  // Only the seeds of etcdlike have drills and recreated clusters, so half of their checks pretend to see etcd.
+  const isEtcd = history.members.length === 0 || env.trueMs % 2 === 0;
+  const cluster = clusterOf(history, { compactRevision, isEtcd });
   const past = { overview, point: pointAt(row, index), cluster, withState };
   const own = await withOwnPast(past, async (state) => state).catch(asArchiveError);
   if (own instanceof Error) return;
   const fail = (text: string) =>
     env.fail("rule 1", `undo in history ${history.origin.number} ${text} history ${source.origin.number}`);
-  const isTwin = source.origin.clusterId === history.origin.clusterId && history.members.length === 0;
+  const isTwin = source.origin.clusterId === history.origin.clusterId && isEtcd;
   if (own === undefined) {
     env.count(`undo: rejected${isTwin && source !== history ? " a twin of etcd" : ""}`);
     const { revision } = source.log[index - 1] ?? source.last;
-    const isProvable =
-      history.members.length > 0 || (revision >= compactRevision && keysOf(source, revision).size > 0);
+    const isProvable = !isEtcd || (revision >= compactRevision && keysOf(source, revision).size > 0);
     if (source === history && row.range === overview.ranges.at(-1) && isProvable) fail("rejects");
     return;
   }
@@ -60,7 +61,10 @@ async function checkTarget(
   if (!history.descendsFrom(source) && !isCommon) fail("uses");
 }
 
-function clusterOf(history: History, compactRevision: number): RunningCluster {
+function clusterOf(
+  history: History,
+  { compactRevision, isEtcd }: { readonly compactRevision: number; readonly isEtcd: boolean },
+): RunningCluster {
   const clusterId = hexId(history.origin.clusterId);
   const members = history.members.map(({ id, directory }) => ({ clusterId, memberId: hexId(id), directory }));
   const { revision: current } = history.last;
@@ -68,7 +72,7 @@ function clusterOf(history: History, compactRevision: number): RunningCluster {
     revision >= Math.max(compactRevision, history.origin.revision) && revision <= current;
   return {
     // etcd reports no data directory.
-    members: members.length > 0 ? members : [{ clusterId, memberId: "1", directory: undefined }],
+    members: isEtcd ? [{ clusterId, memberId: "1", directory: undefined }] : members,
     span: { start: utf8(""), end: undefined },
     stateAt: async (revision) => stateOf(history, isReadable(revision) ? revision : current),
   };
