@@ -1,15 +1,9 @@
 // An X25519 identity for the age library, as in https://age-encryption.org/v1#the-x25519-recipient-type. The library's own imports
 // its private key through WebCrypto for each file, which makes a small file four times as expensive. A replay reads thousands.
 
-import {
-  createDecipheriv,
-  createPrivateKey,
-  createPublicKey,
-  diffieHellman,
-  hkdfSync,
-  type KeyObject,
-} from "node:crypto";
+import { createPrivateKey, createPublicKey, diffieHellman, hkdfSync, type KeyObject } from "node:crypto";
 import type { Identity, Stanza } from "age-encryption";
+import { openSealed } from "./age-payload.ts";
 
 export const x25519Prefix = "AGE-SECRET-KEY-1";
 
@@ -50,13 +44,5 @@ function unwrap(
   const secret = diffieHellman({ privateKey, publicKey });
   const salt = Buffer.concat([share, recipient]);
   const wrapKey = hkdfSync("sha256", secret, salt, "age-encryption.org/v1/X25519", keyBytes);
-  const decipher = createDecipheriv("chacha20-poly1305", new Uint8Array(wrapKey), new Uint8Array(12));
-  decipher.setAuthTag(body.subarray(fileKeyBytes));
-  const fileKey = decipher.update(body.subarray(0, fileKeyBytes));
-  try {
-    decipher.final();
-    return fileKey;
-  } catch {
-    return undefined;
-  }
+  return openSealed(body, { key: new Uint8Array(wrapKey), nonce: new Uint8Array(12) });
 }

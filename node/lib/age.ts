@@ -2,9 +2,8 @@
 
 import { Readable } from "node:stream";
 import type { Decrypter } from "age-encryption";
+import { type Chunks, payloadOf } from "./age-payload.ts";
 import { x25519IdentityOf, x25519Prefix } from "./age-x25519.ts";
-
-type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 const identityPrefix = "AGE-SECRET-KEY-";
 /** Preparing the keys costs more than decrypting a small file. */
@@ -74,17 +73,13 @@ export async function* encrypted(chunks: Chunks, recipients: readonly string[]):
   const { Encrypter } = await import("age-encryption");
   const encrypter = new Encrypter();
   for (const recipient of recipients) encrypter.addRecipient(recipient);
-  yield* await encrypter.encrypt(webStreamOf(chunks));
+  yield* await encrypter.encrypt(ReadableStream.from(Readable.from(chunks, { highWaterMark: 1 })));
 }
 
 /** Rejects with a KeyError if no identity matches, and with an Error if the data is corrupt or truncated. */
 export async function* decrypted(chunks: Chunks, identities: readonly string[]): AsyncGenerator<Uint8Array> {
-  yield* await (await decrypterFor(identities)).decrypt(webStreamOf(chunks)).catch(explainWrongKey);
-}
-
-/** Like `decrypted`, and much cheaper for a small file. */
-export async function decryptedBytes(bytes: Uint8Array, identities: readonly string[]): Promise<Uint8Array> {
-  return (await decrypterFor(identities)).decrypt(bytes).catch(explainWrongKey);
+  const decrypter = await decrypterFor(identities);
+  yield* payloadOf(chunks, (head) => decrypter.decryptHeader(head).catch(explainWrongKey));
 }
 
 function decrypterFor(identities: readonly string[]): Promise<Decrypter> {
@@ -107,8 +102,4 @@ function decrypterFor(identities: readonly string[]): Promise<Decrypter> {
 function explainWrongKey(error: Error): never {
   const isWrongKey = error.message.startsWith("no identity matched");
   throw isWrongKey ? new KeyError("wrong key: it is not encrypted to the given age identity") : error;
-}
-
-function webStreamOf(chunks: Chunks): ReadableStream<Uint8Array> {
-  return ReadableStream.from(Readable.from(chunks, { highWaterMark: 1 }));
 }

@@ -2,7 +2,7 @@
 
 import { pipeline, Readable, type Transform } from "node:stream";
 import { createZstdCompress, createZstdDecompress, zstdDecompressSync } from "node:zlib";
-import { decrypted, decryptedBytes, encrypted } from "../../lib/age.ts";
+import { decrypted, encrypted } from "../../lib/age.ts";
 import type { Chunks } from "../object-store/store.ts";
 
 export const compressions = ["none", "zstd"] as const;
@@ -51,7 +51,8 @@ export async function unpackBytes(
   identities: readonly string[],
 ): Promise<Uint8Array> {
   checkIdentities(encryption, identities);
-  const plain = encryption === "none" ? bytes : await decryptedBytes(bytes, identities);
+  const plain =
+    encryption === "none" ? bytes : Buffer.concat(await Array.fromAsync(decrypted([bytes], identities)));
   return compression === "none"
     ? plain
     : zstdDecompressSync(plain, { maxOutputLength: Math.max(1, bytesMax) });
