@@ -220,7 +220,7 @@ class S3Bucket implements Bucket {
       },
       { step: "deserialize" },
     );
-    const found = await ifAllowed(this.#client.send(listing));
+    const found = await ifAllowed(this.#client.send(listing, {}));
     for (const { Key = "", UploadId, Initiated } of found?.Uploads ?? []) {
       if (UploadId === undefined || !isAbandoned(Key, nowMs - (Initiated?.getTime() ?? nowMs))) continue;
       await ifAllowed(this.#client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId })));

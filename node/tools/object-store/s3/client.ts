@@ -61,6 +61,8 @@ export function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client 
     region: async () => region,
     forcePathStyle: isPathStyle,
     maxAttempts: attemptsMax,
+    // This saves a third of a small request's CPU. A command with middleware of its own must be sent with options, which bypass it.
+    cacheMiddleware: true,
     // Some servers lack AWS's default checksums. All support Content-MD5, which Object Lock requires.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
