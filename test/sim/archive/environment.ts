@@ -9,6 +9,7 @@ import { WalSource } from "../../../node/tools/archive/etcd/wal-source.ts";
 import { Archive } from "../../../node/tools/archive/format/archive.ts";
 import { sleep, type Time } from "../../../node/tools/archive/time.ts";
 import { Archiver } from "../../../node/tools/archive/write/archiver.ts";
+import { type SegmentLimit, segmentLimitIn } from "../../../node/tools/archive/write/bases.ts";
 import { Scheduler } from "../scheduler.ts";
 import { connectionTo, History, type HistoryOrigin, type Member } from "./cluster.ts";
 import { type Bucket, MemoryStore } from "./storage.ts";
@@ -57,6 +58,7 @@ export class SimEnvironment {
   readonly windowMs: number;
   readonly baseIntervalMs: number;
   readonly segmentIntervalMs: number;
+  readonly segmentLimit: SegmentLimit;
   /** How long a due base snapshot can wait for its archiver's turn. */
   readonly baseDelayMs: number;
   readonly bucket: Bucket;
@@ -96,6 +98,9 @@ export class SimEnvironment {
       this.baseDelayMs = this.baseIntervalMs / 2;
     }
     this.segmentIntervalMs = this.between(1_000, 3_000);
+    // With some seeds, constant writes call for a base snapshot before the interval is over.
+    const earlyCount = Math.ceil((0.75 * this.baseIntervalMs) / this.segmentIntervalMs);
+    this.segmentLimit = { ...segmentLimitIn({ scheme: "s3" }), ...(seed % 7 === 0 && { count: earlyCount }) };
     const lockMs = this.chance(5) ? this.between(5_000, 90_000) : 0;
     this.bucket = {
       files: new Map(),
@@ -224,6 +229,7 @@ export class SimEnvironment {
       archive: new Archive(new MemoryStore(this.bucket, transmit)),
       packing: { compression: "none", recipients: [] },
       ...{ windowMs, baseIntervalMs, segmentIntervalMs, time, log, endpoints: [...host.endpoints.keys()] },
+      segmentLimit: this.segmentLimit,
       traits: local,
       connect: (endpoint) =>
         local?.connect() ??

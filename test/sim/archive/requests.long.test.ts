@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { must } from "../../../node/lib/assert.ts";
 import { emptyBytes } from "../../../node/lib/bytes.ts";
+import { mebibyte } from "../../../node/lib/memory-limit.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Archive } from "../../../node/tools/archive/format/archive.ts";
 import { names } from "../../../node/tools/archive/format/format.ts";
@@ -17,7 +18,7 @@ import {
   segmentIntervalMs,
   writeBusyArchive,
 } from "../../../node/tools/archive/testing/busy-archive.ts";
-import { isBaseDue } from "../../../node/tools/archive/write/bases.ts";
+import { isBaseDue, segmentLimitIn } from "../../../node/tools/archive/write/bases.ts";
 import { SimEnvironment } from "./environment.ts";
 import { type File, MemoryStore } from "./storage.ts";
 
@@ -33,7 +34,9 @@ async function setUp(
   await writeBusyArchive({
     ...shape,
     startMs,
-    putsPerSegment: 1,
+    writeCountOf: () => 1,
+    keyCount: 1_000,
+    valueBytes: 512,
     directory: scratchDir(t),
     packed: { compression: "none", encryption: "none" },
     pack: (bytes) => bytes,
@@ -102,14 +105,32 @@ test("log lists both changes of a time that the clock has shown twice, and fails
   await assert.rejects(log(timeOf(18), timeOf(19)), /0018\.seg is missing/);
 });
 
-test("a base snapshot is due after 4,000 segments, unless it would be large beside them", async (t) => {
+test("a base snapshot is due after 1,200 segments, once they have cost four times as much as it would", async (t) => {
   const { archive } = await setUp(t, { segmentCount: 1, segmentsPerBase: 1, jumpsMs: new Map() });
   const range = must((await overviewOf(archive)).ranges[0], "it has a range");
   const tail = must(range.tail, "it has a segment");
-  const { snapshotBytes } = must(range.bases[0], "it has a base snapshot");
-  const isDue = (sequence: number, ratio: number) =>
-    isBaseDue(range, { ...tail, sequence, totalBytes: ratio * snapshotBytes }, Infinity);
-  assert.deepEqual([isDue(3_999, 4), isDue(4_000, 3), isDue(4_000, 4)], [false, false, true]);
+  for (const [scheme, storeMib, entryMib, firstDue] of [
+    ["s3", 1, 0, 1_200],
+    ["s3", 300, 0, 1_200],
+    ["azure", 1_000, 0, 4_000],
+    ["s3", 1_000, 500, 3_500],
+    ["s3", 10, 1_024, 1],
+    ["file", 10, 40, 1_200],
+    ["file", 10, 39, undefined],
+  ] as const) {
+    const bases = range.bases.map((base) => ({ ...base, snapshotBytes: storeMib * mebibyte }));
+    const schedule = { intervalMs: Infinity, segmentLimit: segmentLimitIn({ scheme }) };
+    const isDue = (sequence: number) =>
+      isBaseDue({ ...range, bases }, { ...tail, sequence, totalBytes: entryMib * mebibyte }, schedule);
+    const sequences = Array.from({ length: 5_000 }, (_, i) => i + 1);
+    assert.equal(sequences.find(isDue), firstDue, `${scheme}, ${storeMib} MiB`);
+  }
+});
+
+test("the records of many base snapshots take few round trips", async (t) => {
+  const { archive, counts } = await setUp(t, { segmentCount: 40, segmentsPerBase: 1, jumpsMs: new Map() });
+  assert.equal((await overviewOf(archive)).ranges[0]?.bases.length, 40);
+  assert.ok(counts.roundTrips <= 15, JSON.stringify(counts));
 });
 
 test("three archivers of an idle cluster cost at most 1.5 times as much as one", async () => {

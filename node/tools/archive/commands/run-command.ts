@@ -14,6 +14,7 @@ import { etcdFlags, etcdMemberOf } from "../etcd/flags.ts";
 import { WalSource } from "../etcd/wal-source.ts";
 import { serviceConnection } from "../source/connection.ts";
 import { Archiver } from "../write/archiver.ts";
+import { segmentLimitIn } from "../write/bases.ts";
 import { type ArchiveContext, withArchive } from "./flags.ts";
 import { limitMemory } from "./memory.ts";
 import { serveStatus } from "./status-server.ts";
@@ -79,6 +80,7 @@ Requires the root role. For etcd, run one archiver beside each member, with its 
       windowMs: given.durationMs("window", "1s"),
       baseIntervalMs: given.durationMs("base-interval", "1s"),
       segmentIntervalMs: given.durationMs("segment-interval", "0.1s"),
+      segmentLimit: segmentLimitIn(context.location),
       log,
       onRejected: ending.resolve,
     });

@@ -21,6 +21,8 @@ import type { BaseRecord, BootstrapRecord, HeadRecord, Place, RangeRecord } from
 import { type MarkerCheck, trustMarker } from "./markers.ts";
 
 const filesMax = 100_000;
+/** A week of constant writes has 170 base snapshots. */
+const recordsPerBatch = 32;
 const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
 const filePattern = /^(ranges\/\d{6}(\.head)?\.json|bases\/\d{6}-\d{16}\.[\w.]+)$/;
 const bootstrapPattern = /^ranges\/\d{6}\.bootstrap-(\d{1,9})\.json$/;
@@ -114,38 +116,21 @@ async function readBootstraps(
   const lastWithBase = ranges.findLast(({ bases }) => bases.length > 0)?.record.number ?? 0;
   if (name === undefined || rangeNumberOf(name) < lastWithBase)
     return { bootstrapFiles, bootstrap: undefined };
-  const bootstrap = await archive
-    .read(name)
-    .then((bytes) => bytes && decodeBootstrap(bytes, name))
-    .catch(asArchiveError);
-  return { bootstrapFiles, bootstrap };
+  return { bootstrapFiles, bootstrap: await readRecord(archive, name, decodeBootstrap) };
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One pass classifies every file of a range.
 async function readRange(
   archive: Archive,
   { number, files, isDamaged }: { number: number; files: readonly StoredFile[]; isDamaged: MarkerCheck },
   before: Range | undefined,
 ): Promise<Omit<Range, "places"> | string> {
-  const read = <T>(name: string, decode: (bytes: Uint8Array, name: string) => T) =>
-    archive
-      .read(name)
-      .then((bytes) => bytes && decode(bytes, name))
-      .catch(asArchiveError);
   // Read the head record first: the listing may be stale, but retention keeps the base snapshot that this record names.
-  const anyHead = await read(names.head(number), decodeHead);
-  const recorded = new Map<string, BaseRecord | ArchiveError>();
-  const known = new Map(before?.bases.map((base) => [names.base(number, base), base]));
-  const knownMs = new Map(before?.baseFiles.map(({ name, modifiedMs }) => [name, modifiedMs]));
-  for (const { name, modifiedMs } of files.filter((file) => recordPattern.test(file.name))) {
-    // Retention may have deleted the record since the listing.
-    const base = (knownMs.get(name) === modifiedMs && known.get(name)) || (await read(name, decodeBase));
-    if (base !== undefined) recorded.set(name, base);
-  }
+  const anyHead = await readRecord(archive, names.head(number), decodeHead);
+  const recorded = await readBases(archive, files, before);
   const intact = [...recorded.values()]
     .filter((one): one is BaseRecord => !(one instanceof ArchiveError))
     .sort((a, b) => a.sequence - b.sequence || a.mark.index - b.mark.index || a.copy - b.copy);
-  const stored = await read(names.range(number), (bytes, name) => {
+  const stored = await readRecord(archive, names.range(number), (bytes, name) => {
     const one = decodeRange(bytes, name);
     if (one.number === number) return one;
     throw new ArchiveError(`${name} is misplaced: it is range ${one.number}`);
@@ -194,6 +179,39 @@ async function readRange(
     lastSequence: Math.max(named?.sequence ?? 0, ...ofRange.map(provenSequenceOf)),
     baseFiles: files.filter(({ name }) => name.startsWith("bases/")),
   };
+}
+
+/** Returns the records of base snapshots by file name. It reads those that `before` lacks, or that have changed. */
+async function readBases(
+  archive: Archive,
+  files: readonly StoredFile[],
+  before: Range | undefined,
+): Promise<ReadonlyMap<string, BaseRecord | ArchiveError>> {
+  const known = new Map(before?.bases.map((base) => [names.base(before.record.number, base), base]));
+  const knownMs = new Map(before?.baseFiles.map(({ name, modifiedMs }) => [name, modifiedMs]));
+  const read = async ({ name, modifiedMs }: StoredFile) => {
+    const unchanged = knownMs.get(name) === modifiedMs ? known.get(name) : undefined;
+    return { name, base: unchanged ?? (await readRecord(archive, name, decodeBase)) };
+  };
+  const records = files.filter(({ name }) => recordPattern.test(name));
+  const recorded = new Map<string, BaseRecord | ArchiveError>();
+  for (let start = 0; start < records.length; start += recordsPerBatch) {
+    const batch = await Promise.all(records.slice(start, start + recordsPerBatch).map(read));
+    // Retention may have deleted a record since the listing.
+    for (const { name, base } of batch) if (base !== undefined) recorded.set(name, base);
+  }
+  return recorded;
+}
+
+function readRecord<T>(
+  archive: Archive,
+  name: string,
+  decode: (bytes: Uint8Array, name: string) => T,
+): Promise<T | ArchiveError | undefined> {
+  return archive
+    .read(name)
+    .then((bytes) => bytes && decode(bytes, name))
+    .catch(asArchiveError);
 }
 
 function baseErrorOf(

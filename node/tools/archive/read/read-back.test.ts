@@ -10,6 +10,7 @@ import { FileStore } from "../../object-store/file-store.ts";
 import { runInProcess } from "../../testing/run.ts";
 import { Archive } from "../format/archive.ts";
 import { decodeHead, encodeRecord, names } from "../format/format.ts";
+import { segmentLimitIn } from "../write/bases.ts";
 import { ReadBackTask } from "../write/read-back-task.ts";
 import { damageOf, overviewOf } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
@@ -43,6 +44,7 @@ function setUp(t: TestContext) {
   const task = new ReadBackTask({
     ...{ archive, packing: { compression: "none", recipients: [] }, newId: () => "", stop: t.signal },
     ...{ windowMs: 168 * hourMs, baseIntervalMs: 24 * hourMs, segmentIntervalMs: hourMs },
+    segmentLimit: segmentLimitIn({ scheme: "file" }),
     time: { ...realClock, nowMs: () => nowMs, wallMs: Date.now },
     report: () => setImmediate(ended.resolve),
     refresh: async () => {},

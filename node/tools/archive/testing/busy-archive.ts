@@ -1,5 +1,5 @@
 // Writes the archive of a cluster under constant writes, with the default segment interval, without waiting for it. The
-// cluster begins with the base snapshot of format-1/, and compacts its history every five minutes, as kube-apiserver does.
+// cluster begins with the base snapshot of format-1/. It writes with transactions and compacts every five minutes, as kube-apiserver does.
 
 import { hash } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
@@ -9,7 +9,7 @@ import { nodeDisk, withoutSyncs } from "../../../storage/disk.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { packEntries } from "../../../wire/packed-entries.ts";
 import type { Entry } from "../../../wire/raft.ts";
-import type { InternalRaftRequest } from "../../../wire/rpc.ts";
+import { CompareTarget, type InternalRaftRequest, type TxnRequest } from "../../../wire/rpc.ts";
 import { writeBuckets, writeNewFile } from "../../datadir/export-data-dir.ts";
 import { FileStore } from "../../object-store/file-store.ts";
 import type { Packed } from "../../snapshot/packing.ts";
@@ -21,8 +21,11 @@ import { findPoint } from "../read/points.ts";
 import { type Replay, requestOf, withReplay } from "../restore/replay.ts";
 
 export const segmentIntervalMs = 3_000;
+const markIntervalMs = 100;
+const markCount = segmentIntervalMs / markIntervalMs;
 const segmentsPerCompaction = 100;
-const keyCount = 1_000;
+/** A prime, which scatters the writes over the keys. */
+const keyStep = 7_919;
 
 export interface BusyArchiveOptions {
   /** An empty directory for temporary files. */
@@ -30,11 +33,13 @@ export interface BusyArchiveOptions {
   readonly write: (name: string, bytes: Uint8Array) => void;
   readonly packed: Packed;
   readonly pack: (bytes: Uint8Array) => Uint8Array | Promise<Uint8Array>;
-  /** Segment N has the puts up to N intervals after this time. */
+  /** Segment N has the writes up to N intervals after this time. */
   readonly startMs: number;
   readonly segmentCount: number;
   readonly segmentsPerBase: number;
-  readonly putsPerSegment: number;
+  readonly writeCountOf: (sequence: number) => number;
+  readonly keyCount: number;
+  readonly valueBytes: number;
   /** The segments that begin a clock period, as after a restart of etcd's archiver, and how far the clock has jumped. */
   readonly jumpsMs: ReadonlyMap<number, number>;
 }
@@ -58,6 +63,7 @@ class Writer {
   readonly #options: BusyArchiveOptions;
   readonly #replay: Replay;
   readonly #range: RangeRecord;
+  readonly #modRevisions = new Map<number, number>();
   #tail: Tail;
   #period: Period;
   #timeMs: number;
@@ -99,26 +105,25 @@ class Writer {
   }
 
   async addSegment(): Promise<void> {
-    const { write, pack, packed, putsPerSegment, jumpsMs } = this.#options;
+    const { write, pack, packed, writeCountOf, jumpsMs } = this.#options;
     const before = this.#tail;
     const sequence = before.sequence + 1;
     this.#timeMs += jumpsMs.get(sequence) ?? 0;
     if (jumpsMs.has(sequence)) this.#period = this.#nextPeriod();
     const entries: Entry[] = [];
     const marks: Mark[] = [];
-    if (sequence % segmentsPerCompaction === 0) {
+    const [writeCount, startMs] = [writeCountOf(sequence), this.#timeMs];
+    if (sequence % segmentsPerCompaction === 0 && writeCount > 0) {
       const revision = this.#replay.store.currentRevision - 1;
       entries.push(await this.#apply({ compaction: { revision, physical: false } }));
     }
-    for (let count = 0; count < putsPerSegment; count++) {
-      const revision = this.#replay.store.currentRevision + 1;
-      const [key, value] = [`key/${revision % keyCount}`, hash("sha512", `${revision}`).repeat(4)];
-      entries.push(
-        await this.#apply({ put: codecs.PutRequest.create({ key: utf8(key), value: utf8(value) }) }),
-      );
-      this.#timeMs += segmentIntervalMs / putsPerSegment;
+    for (let count = 1; count <= writeCount; count++) {
+      entries.push(await this.#apply({ txn: this.#nextWrite() }));
+      this.#timeMs = startMs + Math.ceil((count * markCount) / writeCount) * markIntervalMs;
+      if (marks.at(-1)?.timeMs === this.#timeMs) marks.pop();
       marks.push(this.#mark());
     }
+    this.#timeMs = startMs + segmentIntervalMs;
     const body = packEntries(entries);
     const header = {
       ...packed,
@@ -140,6 +145,26 @@ class Writer {
     const { bytes, checksum } = encodeSegment(header, [await pack(body)]);
     write(names.segment(this.#range.number, sequence), bytes);
     this.#tail = tailAfter({ header, checksum });
+  }
+
+  /** A quarter of the value is random, so that it compresses about as a Kubernetes object does. */
+  #nextWrite(): TxnRequest {
+    const { keyCount, valueBytes } = this.#options;
+    const revision = this.#replay.store.currentRevision + 1;
+    const number = (revision * keyStep) % keyCount;
+    const key = utf8(`key/${String(number).padStart(7, "0")}`);
+    const random = hash("shake128", `${revision}`, {
+      outputEncoding: "buffer",
+      outputLength: valueBytes >> 2,
+    });
+    const value = Buffer.alloc(valueBytes, random);
+    const targetUnion = { case: "modRevision", value: this.#modRevisions.get(number) ?? 0 } as const;
+    this.#modRevisions.set(number, revision);
+    return codecs.TxnRequest.create({
+      compare: [codecs.Compare.create({ key, target: CompareTarget.MOD, targetUnion })],
+      success: [{ request: { case: "requestPut", value: codecs.PutRequest.create({ key, value }) } }],
+      failure: [{ request: { case: "requestRange", value: codecs.RangeRequest.create({ key }) } }],
+    });
   }
 
   async #apply(request: Partial<InternalRaftRequest>): Promise<Entry> {

@@ -2,7 +2,7 @@
 
 import { clockJumpMsMin } from "../../../core/replica/time-marks.ts";
 import { GarbageLimit } from "../../../lib/memory/garbage.ts";
-import type { Chunks } from "../../object-store/store.ts";
+import type { ArtifactLocation, Chunks } from "../../object-store/store.ts";
 import { Digester } from "../../snapshot/digest.ts";
 import { type Packing, pack, packedBy } from "../../snapshot/packing.ts";
 import { walRecordOf } from "../etcd/directories.ts";
@@ -14,23 +14,42 @@ import type { RangeState } from "../read/spans.ts";
 import { type EntrySource, membersOf } from "../source/source.ts";
 import type { RangeWriter } from "./range-writer.ts";
 
-/**
- * A new base snapshot is taken early if a replay would be long, by its bytes or by its segments, each of which costs a request.
- * It must be small beside the entries, so that the archive grows by about a quarter at most.
- */
-const longReplay = { bytes: 1 << 30, segments: 4_000, bytesPerSnapshotByte: 4 };
+/** Says when segments call for a base snapshot before its interval is over. Each of them costs a replay one request. */
+export interface SegmentLimit {
+  readonly count: number;
+  /** What writing one costs, as the number of bytes whose storage costs as much. */
+  readonly costBytes: number;
+}
+
+const longReplayBytes = 1 << 30;
+/** An early base snapshot must be cheap beside the segments since the last one, so that it adds about a quarter at most. */
+const costPerSnapshotByte = 4;
 /** The maximum number of flushes to wait for a snapshot's entries. The second flush is certain to include them. */
 const flushesMax = 3;
 
+/**
+ * The count is an hour of constant writes. In a bucket, one PUT request has about the price of storing 1 MiB for a week. In a
+ * directory, only space counts, because it can run out.
+ */
+export function segmentLimitIn({ scheme }: Pick<ArtifactLocation, "scheme">): SegmentLimit {
+  return { count: 1_200, costBytes: scheme === "file" ? 0 : 1 << 20 };
+}
+
 /** Even an idle cluster gets base snapshots, so no file outlives the recovery window by more than one interval. */
-export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): boolean {
+export function isBaseDue(
+  range: RangeState,
+  tail: Tail,
+  { intervalMs, segmentLimit }: { readonly intervalMs: number; readonly segmentLimit: SegmentLimit },
+): boolean {
   const last = range.bases.at(-1);
   if (last === undefined || range.damage.some((one) => one.sequence !== undefined && isBlocking(range, one)))
     return true;
   const bytes = tail.totalBytes - last.totalBytes;
-  const isLong = bytes >= longReplay.bytes || tail.sequence + 1 - last.sequence >= longReplay.segments;
+  const count = tail.sequence + 1 - last.sequence;
+  const isLong = bytes >= longReplayBytes || count >= segmentLimit.count;
+  const isCheap = bytes + count * segmentLimit.costBytes >= costPerSnapshotByte * last.snapshotBytes;
   const ageMs = Math.max(tail.completeMs - last.mark.timeMs, tail.coveredMs - last.coveredMs);
-  return ageMs >= intervalMs || (isLong && bytes >= longReplay.bytesPerSnapshotByte * last.snapshotBytes);
+  return ageMs >= intervalMs || (isLong && isCheap);
 }
 
 /**

@@ -14,7 +14,7 @@ import type { ListScope, RangeState } from "../read/spans.ts";
 import { MismatchError } from "../source/connection.ts";
 import { type EntrySource, type MemberInfo, membersOf } from "../source/source.ts";
 import { sleep, type Time } from "../time.ts";
-import { isBaseDue, takeBase } from "./bases.ts";
+import { isBaseDue, type SegmentLimit, takeBase } from "./bases.ts";
 import type { Component } from "./problems.ts";
 import { RangeWriter } from "./range-writer.ts";
 import { prune } from "./retention.ts";
@@ -46,6 +46,7 @@ export interface ArchiveSettings {
   readonly windowMs: number;
   readonly baseIntervalMs: number;
   readonly segmentIntervalMs: number;
+  readonly segmentLimit: SegmentLimit;
   readonly time: Time;
   /** Returns 32 random hexadecimal digits. */
   readonly newId: () => string;
@@ -286,7 +287,7 @@ async function takeBases(context: Context): Promise<never> {
       const newest = range?.bases.at(-1);
       if ((newest?.sequence ?? 0) > (previous?.sequence ?? 0) && hasSettings(newest)) needs.base = false;
       if (range === undefined || needs.base) return true;
-      return isBaseDue(range, writer.tail, intervalMs) || isKeyChangeOver(context, range);
+      return isBaseDue(range, writer.tail, { ...context, intervalMs }) || isKeyChangeOver(context, range);
     };
     const before = isDue() ? await claimBase(context, intervalMs, isDue) : undefined;
     const range = state();
