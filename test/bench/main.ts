@@ -5,6 +5,7 @@ const scenarios: Readonly<Record<string, string>> = {
   compare: "etcdlike beside etcd, for the tables of the manual (the default)",
   cost: "the CPU time of puts and reads, beside another checkout or etcd",
   archive: "a continuous archive and its restore",
+  "archive-replay": "`archive log` and an undo's preview on a week of segments",
   "audit-cost": "what the audit log adds to the CPU time of a put",
   "cpu-limit": "elections, leases and probes under a CPU limit",
   "distant-leader": "how long a distant member leads after the leader is killed",
