@@ -295,8 +295,8 @@ export class RangeWriter {
   async #hasTailExpired(): Promise<boolean> {
     const { archive, range, time, headIntervalMs, withRetry } = this.#options;
     const { sequence } = this.#tail;
-    // The head's interval is at most a quarter of the window.
-    if (time.nowMs() - this.#writtenMs < 2 * headIntervalMs) return false;
+    // The head's interval is at most a quarter of the window. Another archiver's segment may have been old when it was read.
+    if (this.#isOwnTail && time.nowMs() - this.#writtenMs < 2 * headIntervalMs) return false;
     if (sequence === 0) return ((await readHead(this.#options))?.sequence ?? 0) > 1;
     return !(await withRetry(() => archive.at(names.segment(range.number, sequence)).exists()));
   }
