@@ -6,7 +6,6 @@ import type { RestoreStatus } from "../../api/restore.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { decide } from "../../clusters/decide/decide.ts";
 import { observationOf, type Situation } from "../../clusters/decide/testing/situation.ts";
-import type { Cluster } from "../../model/objects.ts";
 import type { Operation } from "../../model/operation.ts";
 import { restoreIdOf, restoreOriginToWrite } from "../../model/origin.ts";
 import {
@@ -14,7 +13,6 @@ import {
   agentResultOf,
   type JobFact,
   type Restore,
-  type Schedule,
   type Snapshot,
 } from "../../model/snapshot-objects.ts";
 import { inspectJobNameOf } from "../../render/inspect-job.ts";
@@ -58,8 +56,6 @@ interface Given {
   readonly cluster?: Situation;
   readonly withoutCluster?: boolean;
   readonly snapshots?: readonly Snapshot[];
-  readonly schedules?: readonly Schedule[];
-  readonly hasSuccessor?: boolean;
   readonly jobs?: readonly Partial<JobFact>[];
   readonly unreachableVolumes?: readonly UnreachableVolume[];
 }
@@ -96,8 +92,6 @@ function decided(given: Given): RestoreDecision {
     restore: restoreOf(given),
     cluster: given.withoutCluster === true ? undefined : born,
     snapshots: given.snapshots ?? [],
-    schedules: given.schedules ?? [],
-    hasSuccessor: given.hasSuccessor ?? false,
     jobs: (given.jobs ?? []).map((one) => ({ ...job, ...one })),
     unreachableVolumes: given.unreachableVolumes ?? [],
   });
@@ -228,48 +222,6 @@ test("a restore reports the cluster's progress and its own completion", () => {
     cluster: { status: { lastRestore: refused } },
   });
   assert.deepEqual([rejected.status.phase, conditionOf(rejected)], ["Failed", "False SurvivorRefused"]);
-});
-
-test("a restore is complete when each backup location has its record or a backup of the new cluster", () => {
-  const { destination, clusterRef, ...template } = sound.spec;
-  const schedule = {
-    metadata: sound.metadata,
-    spec: { clusterRef, template: { ...template, destination } },
-  } as Schedule;
-  const backup = { continuous: { destination, window: "7d", baseInterval: "24h" } } as NonNullable<
-    Cluster["spec"]["backup"]
-  >;
-  const point = { time: later, revision: 1 };
-  const outcome = (given: Given, { archived = "", completedAt = "2026-01-01T11:59:00Z" } = {}) => {
-    const archive = {
-      uri: "",
-      enabledAt: made,
-      ranges: [{ timeline: 1, clusterId: archived, first: point, last: point }],
-    };
-    const status = { clusterId: "b", archive, lastRestore: { name: "back", uid: "uid-r", completedAt } };
-    const cluster = { status, spec: archived === "" ? {} : { backup } };
-    const { phase, conditions = [] } = decided({
-      cluster,
-      snapshots: [sound],
-      schedules: [schedule],
-      ...given,
-    }).status;
-    return `${phase}${/ in (\S+)/.exec(conditions[0]?.message ?? "")?.[0] ?? ""}`;
-  };
-  const [fromSnapshot, fromSurvivor] = [{ spec: { snapshotRef: { name: "s" } } }, { spec: { survivor: {} } }];
-  const taken = (phase: "Succeeded" | "Failed") => ({
-    ...fromSurvivor,
-    snapshots: [snapshotOf({ phase, clusterId: "b" })],
-  });
-  assert.equal(outcome(fromSnapshot), "Succeeded");
-  assert.equal(outcome(fromSnapshot, { archived: "a" }), "Restoring in pvc://backups/default.c.archive");
-  assert.equal(outcome(fromSnapshot, { archived: "b" }), "Succeeded");
-  assert.equal(outcome(fromSurvivor), "Restoring in pvc://backups/c");
-  assert.equal(outcome(taken("Succeeded")), "Succeeded");
-  // The message names the location that is not awaited any longer.
-  assert.equal(outcome(taken("Failed")), "Succeeded in pvc://backups/c");
-  assert.equal(outcome(fromSurvivor, { completedAt: later }), "Succeeded in pvc://backups/c");
-  assert.equal(outcome({ ...fromSurvivor, hasSuccessor: true }), "Succeeded in pvc://backups/c");
 });
 
 const verifiedRestore = { phase: "Verifying", conditions: [verified("True")] } as const;
