@@ -24,18 +24,14 @@ export function hasOtherDirectory(members: readonly string[], known: readonly st
   });
 }
 
-/** A state of a cluster: a Raft index, and the revision after that entry. */
-interface LogState {
-  readonly index: number;
+export interface LogState {
   readonly revision: number;
+  /** The Raft index, if it is known. */
+  readonly index?: number | undefined;
 }
 
-/** Whether one Raft log can have passed through the backup's state and through all the others. */
-export function isConsistentWith(backup: LogState, states: readonly LogState[]): boolean {
-  // Each Raft entry creates at most one revision, so the revisions cannot differ by more than the indexes.
-  return states.every(({ index, revision }) => {
-    const entries = backup.index - index;
-    const revisions = backup.revision - revision;
-    return entries * revisions >= 0 && Math.abs(revisions) <= Math.abs(entries);
-  });
+/** Each Raft entry adds at most one revision. A restore by etcdutl keeps the revision and resets the index. */
+export function canFollow(later: LogState, earlier: LogState): boolean {
+  const revisions = later.revision - earlier.revision;
+  return revisions >= 0 && revisions <= (later.index ?? Infinity) - (earlier.index ?? -Infinity);
 }

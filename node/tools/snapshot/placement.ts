@@ -5,13 +5,11 @@ import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { lineageMax } from "../../common/lineage.ts";
 import type { Backup } from "../../wire/rpc.ts";
-import { lineageIdOf } from "./descent.ts";
+import { canFollow, type LogState, lineageIdOf } from "./descent.ts";
 import type { Descent, Identity, Manifest } from "./manifest.ts";
 import {
-  canFollow,
   endOf,
   hasUniqueClusterId,
-  type LogState,
   lastTimelineWithIdsOf,
   logStateOf,
   revisionOf,

@@ -16,7 +16,14 @@ import {
   isOfCluster,
   type SnapshotFilter,
 } from "./catalog.ts";
-import { directoriesOf, directoryIdsOf, hasOtherDirectory, lineageIdOf } from "./descent.ts";
+import {
+  canFollow,
+  directoriesOf,
+  directoryIdsOf,
+  hasOtherDirectory,
+  type LogState,
+  lineageIdOf,
+} from "./descent.ts";
 import { lacksIds } from "./legacy.ts";
 import type { Descent, Identity, Manifest } from "./manifest.ts";
 import type { RestoreRecord } from "./restore-record.ts";
@@ -117,20 +124,8 @@ export function revisionOf({ manifest, position }: PlacedSnapshot): number {
   return manifest.revision ?? position[0] ?? 0;
 }
 
-export interface LogState {
-  readonly revision: number;
-  /** The Raft index, if it is known. */
-  readonly index?: number | undefined;
-}
-
 export function logStateOf({ revision, index, position }: Manifest): LogState | undefined {
   return revision === undefined ? position && { revision: position[0] } : { revision, index };
-}
-
-/** Each Raft entry adds at most one revision. A restore by etcdutl keeps the revision and resets the index. */
-export function canFollow(later: LogState, earlier: LogState): boolean {
-  const revisions = later.revision - earlier.revision;
-  return revisions >= 0 && revisions <= (later.index ?? Infinity) - (earlier.index ?? -Infinity);
 }
 
 /** The rule for an entry whose upload could not see its timeline, or that is the first with its recorded ID. */

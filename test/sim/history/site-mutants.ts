@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "an old copy of a volume continues its timeline",
     breaks: "safety",
-    file: timelines,
+    file: "node/tools/snapshot/descent.ts",
     from: "revisions >= 0 && ",
     to: "",
   },

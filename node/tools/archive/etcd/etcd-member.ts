@@ -8,7 +8,7 @@
 import { clockJumpMsMin } from "../../../core/replica/time-marks.ts";
 import { hexId } from "../../../lib/ids.ts";
 import type { Origin, ResponseHeader } from "../../../wire/rpc.ts";
-import { isConsistentWith } from "../../snapshot/descent.ts";
+import { canFollow } from "../../snapshot/descent.ts";
 import { sleep, type Time } from "../time.ts";
 import { UnknownEntryError, WrongWalError } from "./errors.ts";
 import type { EtcdClient, EtcdStatus } from "./etcd-client.ts";
@@ -268,7 +268,11 @@ export class EtcdMember {
       throw this.#wrongWal(`it has committed entry ${walIndex}, but the member only entry ${commitIndex}`);
     const state = { index: commitIndex, revision: header.revision };
     // A restored member can be at the old WAL's index by chance.
-    if (this.#idleState !== undefined && !isConsistentWith(state, [this.#idleState]))
+    if (
+      this.#idleState !== undefined &&
+      !canFollow(state, this.#idleState) &&
+      !canFollow(this.#idleState, state)
+    )
       throw this.#wrongWal(
         `the member was at revision ${this.#idleState.revision}, and is now at ${state.revision}`,
       );
