@@ -46,8 +46,8 @@ export const mutants: readonly Mutant[] = [
     name: "a restore in place does not replace the stopped cluster",
     breaks: "liveness",
     file: placement,
-    from: ", ...timelinesOfClusters(tree, replaces)]",
-    to: "]",
+    from: "...timelinesOfClusters(tree, replaces), ",
+    to: "",
   },
   {
     name: "a repeated attempt competes with the first",
