@@ -87,13 +87,17 @@ export class FileStore implements ArtifactStore {
     return new FileStore(this.#path, { ...this.#options, checkPin });
   }
 
+  async checkPin(): Promise<void> {
+    await this.#options.checkPin?.();
+  }
+
   async #writePart<T>(
     chunks: Chunks,
     publish: (part: string) => Promise<T>,
     sharing: Sharing = this.#options,
   ): Promise<T> {
     const dir = dirname(this.#path);
-    await this.#options.checkPin?.();
+    await this.checkPin();
     ensurePrivateDir(dir, this.#options);
     using scratch = this.#options.isDerived ? undefined : createScratchDir(dir);
     if (scratch !== undefined) await this.#removeParts();
@@ -110,7 +114,7 @@ export class FileStore implements ArtifactStore {
         await file.close();
       }
       // After this check, another directory cannot get the file, because it lacks the part.
-      await this.#options.checkPin?.();
+      await this.checkPin();
       return await publish(part);
     } finally {
       await unlink(part).catch(ignoreMissing);
@@ -134,7 +138,7 @@ export class FileStore implements ArtifactStore {
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
-    await this.#options.checkPin?.();
+    await this.checkPin();
     // A directory that is not empty is kept.
     if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
     await unlink(this.#path).catch(ignoreMissing).catch(throwStoreError);

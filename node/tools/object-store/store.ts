@@ -131,6 +131,8 @@ export interface ArtifactStore {
    * as after a mount or an unmount. Such a change calls `onReplaced`, and rejects with a ReplacedError.
    */
   pinned(onReplaced: () => void): Promise<ArtifactStore>;
+  /** Makes the check that precedes each change of a pinned store. */
+  checkPin(): Promise<void>;
 }
 
 /** Reads a whole file, or returns undefined if it is missing. Throws `ErrorClass` if it is in Glacier or too large. */

@@ -125,6 +125,10 @@ export class MemoryStore implements ArtifactStore {
     return new MemoryStore(this.#bucket, this.#transmit, this.#name + suffix, this.#checkPin);
   }
 
+  async checkPin(): Promise<void> {
+    this.#checkPin();
+  }
+
   async pinned(onReplaced: () => void): Promise<MemoryStore> {
     const { files, isVolume } = this.#bucket;
     return new MemoryStore(this.#bucket, this.#transmit, this.#name, () => {

@@ -10,6 +10,7 @@ import {
   type Chunks,
   ColdStorageError,
   MissingArtifact,
+  ReplacedError,
   readSmall,
   type StoredFile,
   StoreError,
@@ -72,6 +73,13 @@ export class Archive {
   /** See `ArtifactStore.pinned`. */
   async pinned(onReplaced: () => void): Promise<Archive> {
     return new Archive(await this.#root.pinned(onReplaced));
+  }
+
+  /** Calls the `onReplaced` of a pinned archive if the location has become another directory. */
+  async noticeReplacement(): Promise<void> {
+    await this.#root.checkPin().catch((error: unknown) => {
+      if (!(error instanceof ReplacedError)) throw error;
+    });
   }
 
   /** Yields the files under a directory, with names relative to the archive. A missing directory counts as empty. */

@@ -332,6 +332,8 @@ export class Archiver {
     const read = async () => {
       const before = this.#overview;
       const overview = await overviewOf(this.#options.archive, { from, before, trustsMarkers: true });
+      // A standby writes nothing, so it would otherwise take what it reads here back to the first directory.
+      await this.#archive.noticeReplacement();
       const lost = lostBaseOf(before, overview, this.#session?.record.id);
       const known = new Set(damageOf(before));
       const found = [...new Set([...lost, ...damageOf(overview)])].filter((text) => !known.has(text));

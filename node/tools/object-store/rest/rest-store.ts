@@ -147,6 +147,8 @@ export class RestStore implements ArtifactStore {
     return this;
   }
 
+  async checkPin(): Promise<void> {}
+
   /** S3 hides a missing object from credentials that may not list. They suffice for snapshots, so it then counts as missing. */
   #stat(): Promise<ObjectFacts | undefined> {
     return this.#bucket.stat(this.#key).catch(async (error: unknown) => {
