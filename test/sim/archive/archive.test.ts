@@ -9,6 +9,11 @@ test("the archive keeps its invariants in the first simulated runs", async () =>
   assert.deepEqual((await runSeeds({ simulator: "archive", first: 1, seeds: 4 })).failures, []);
 });
 
+test("a standby notices an unmount, and a position is restored from the newest of two equal base snapshots [long]", async () => {
+  for (const first of [399_651_233, 715_367_441])
+    assert.deepEqual((await runSeeds({ simulator: "archive", first, seeds: 1 })).failures, []);
+});
+
 test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning [long]", async () => {
   const missing = new Set([
     "restored: time",

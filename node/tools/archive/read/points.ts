@@ -204,7 +204,8 @@ function atPosition(
   rows: readonly Row[],
   { range: number, index }: Target & { readonly kind: "position" },
 ): Matches {
-  const row = rows.find(
+  // An idle cluster has the same index in several spans. The last has the base snapshot that the archiver reads back.
+  const row = rows.findLast(
     ({ range, span }) =>
       range.record.number === number && (span.bases[0]?.mark.index ?? 0) <= index && index <= span.lastIndex,
   );
