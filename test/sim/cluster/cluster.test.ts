@@ -6,7 +6,7 @@ import { guaranteeNames } from "./checks/guarantees.ts";
 import { eventsDefault as events, requiredCounts, runSeeds } from "./runs.ts";
 import { runSeed } from "./simulation.ts";
 
-// The suites `sim-slice` and `sim-mutants` of the gate run many more, and the mutants.
+// The suites `sim-slice` and `sim-mutants` run many more, and the mutants.
 test("the first seeds check every guarantee, and neither they nor the regression seeds violate any", () => {
   const { counts, failures } = runSeeds({ first: 1, seeds: isFull ? 200 : 9, events });
   assert.deepEqual(failures, []);
