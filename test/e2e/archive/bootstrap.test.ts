@@ -65,27 +65,25 @@ test("a cluster that is lost before it is archived comes back without the mistak
   await eventually("the records are deleted", () => globSync(`${location}/ranges/*bootstrap*`).length === 0);
 });
 
-test("a copy leaves the latest state to the running cluster, and a restore that discards its writes has to be chosen", async (t) => {
+test("a copy leaves the latest state to the running cluster, and a recorded restore has to be chosen if its source goes on", async (t) => {
   const { location, client, bootstrap, latest } = await archiveMistake(t);
-  const expectLatest = async (key: string) => {
-    const revision = await put(client, key, "1");
-    await untilArchived([location], revision);
-    assert.equal((await latest()).backup.revision, revision);
-  };
   await bootstrap("--to-revision=2", "--record-restore=false");
   assert.deepEqual(globSync(`${location}/ranges/*bootstrap*`), []);
-  await bootstrap();
-  await expectLatest("after a copy of everything");
+  await untilArchived([location], await put(client, "after a copy", "1"));
+  assert.equal((await latest()).backup.revision, 4);
 
-  await bootstrap("--to-revision=2");
-  const revision = await put(client, "after a copy of the past", "1");
-  await statusWhen([location], ({ ranges }) => ranges.at(-1)?.last.revision === revision);
-  const { code, error } = await bootstrap();
-  assert.equal(code, 1);
-  assert.match(
-    error,
-    /restored to revision 2, but timeline 1 may hold newer data.* revision 2, 1 key; .* revision 5, 4 keys/,
-  );
+  // Even a restore of everything is no ancestor of a later entry, which may be a lost site's last segment.
+  for (const [flags, restored] of [
+    [[], /restored to revision 4, but timeline 1 may hold newer data.* revision 5, 4 keys/],
+    [["--to-revision=2"], /restored to revision 2, but .* revision 2, 1 key; .* revision 6, 5 keys/],
+  ] as const) {
+    assert.equal((await bootstrap(...flags)).code, 0);
+    const revision = await put(client, `after a restore with ${flags.length} flags`, "1");
+    await statusWhen([location], ({ ranges }) => ranges.at(-1)?.last.revision === revision);
+    const { code, error } = await bootstrap();
+    assert.equal(code, 1);
+    assert.match(error, restored);
+  }
 });
 
 test("a restore succeeds if its record cannot be written, and a damaged record makes the latest state ambiguous", async (t) => {

@@ -59,7 +59,7 @@ function verifySlowly({ env, model }: FaultContext): void {
 async function checkHealth(context: FaultContext): Promise<void> {
   const { env, model } = context;
   for (const { process, name } of env.hosts) {
-    const { isRestorable, current, lagMs, lastDamageMs, problems } = process?.archiver.state ?? {};
+    const { isRestorable, current, rows, lagMs, lastDamageMs, problems } = process?.archiver.state ?? {};
     if (lastDamageMs !== undefined && model.lossMs < 0)
       env.fail("rule 5", `${name} reports damage, but nothing was lost`);
     const isHealthy =
@@ -69,7 +69,8 @@ async function checkHealth(context: FaultContext): Promise<void> {
     env.count("healthy archiver");
     const view = await viewOf(context);
     const range = view.overview.ranges.find(({ record }) => record.id === current.id);
-    const index = range?.tail?.lastIndex ?? 0;
+    const reported = rows?.findLast((row) => row.range.record.id === current.id)?.span.lastIndex;
+    const index = Math.max(range?.tail?.lastIndex ?? 0, reported ?? 0);
     const result = await restore(context, view, { kind: "position", range: current.number, index });
     if (result instanceof ArchiveError && !isFork(context, result))
       env.fail("rule 5", `${name} is healthy, but ${result.message}`);

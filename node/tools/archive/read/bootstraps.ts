@@ -15,13 +15,9 @@ export function openBootstrapOf({ bootstrap, ranges }: Overview): Overview["boot
   if (bootstrap === undefined || bootstrap instanceof Error) return bootstrap;
   if (ranges.some((range) => range.record.number > bootstrap.lastRange && hasContent(range)))
     return undefined;
-  const hasResumed = bootstrap.tips.some(({ rangeId, coveredMs, lastIndex = 0 }) => {
+  const hasResumed = bootstrap.tips.some(({ rangeId, coveredMs }) => {
     const range = ranges.find(({ record }) => record.id === rangeId);
-    if (range === undefined) return false;
-    const end = endOf(range);
-    // If the restore has undone nothing, a source that went on has all of the restored data.
-    const isWhole = rangeId === bootstrap.rangeId && lastIndex <= bootstrap.index;
-    return (isWhole && end.lastIndex > lastIndex) || end.coveredMs > coveredMs + resumedMs;
+    return range !== undefined && endOf(range).coveredMs > coveredMs + resumedMs;
   });
   return hasResumed ? undefined : bootstrap;
 }
