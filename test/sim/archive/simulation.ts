@@ -19,6 +19,9 @@ import { Model } from "./model.ts";
 import { runRecovery } from "./recovery.ts";
 import { checkRestores, checkSteadyState, lifecycleMsOf, recoveryMs, viewOf } from "./rules.ts";
 
+/** The longest watch of a restored cluster's parent, and the time to start a timeline. */
+const watchMs = 150_000;
+
 export interface Outcome {
   readonly failure: string | undefined;
   readonly counts: ReadonlyMap<string, number>;
@@ -73,6 +76,9 @@ async function runWithoutFaults(context: FaultContext): Promise<void> {
     await env.runFor(env.windowMs / 4 + 10_000);
     for (let waitedMs = 0; waitedMs < recoveryMs && !isHealthy(); waitedMs += 5_000) await env.runFor(5_000);
   };
+  const isWatchingOtherSite = () =>
+    env.hosts.length > 1 &&
+    host.process?.archiver.state.problems.some((text) => text.includes("still writes timeline"));
   await recover();
   if (!isHealthy()) {
     const { origin } = env.main;
@@ -88,6 +94,9 @@ async function runWithoutFaults(context: FaultContext): Promise<void> {
     env.count("consent");
     consent(context);
     await recover();
+    // The manual allows this long to find that a site whose clock is behind still writes the parent.
+    for (let leftMs = watchMs - recoveryMs; leftMs > 0 && isWatchingOtherSite(); leftMs -= 5_000)
+      await env.runFor(5_000);
   }
   await env.runFor(lifecycleMsOf(env));
   // One of several archivers may just have resumed from an idle cluster's last segment, and learns the time within a second.

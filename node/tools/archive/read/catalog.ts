@@ -32,6 +32,8 @@ export interface Damage {
   readonly text: string;
   /** The first unusable segment; restores work again from the next intact base snapshot. Undefined if no data is lost. */
   readonly sequence?: number | undefined;
+  /** The state that an unusable base snapshot had, if its record is intact. */
+  readonly mark?: BaseRecord["mark"] | undefined;
 }
 
 export interface Range {
@@ -159,7 +161,7 @@ async function readRange(
       base instanceof ArchiveError ? base.message : baseErrorOf(base, { name, range: own, sizes, marked });
     const sequence = base instanceof ArchiveError ? sequenceBefore(name, number, ofRange) : base.sequence;
     if (text === undefined) bases.push(base as BaseRecord);
-    else damage.push({ text, sequence });
+    else damage.push({ text, sequence, mark: ofRange.find((one) => one === base)?.mark });
   }
   const named = head instanceof ArchiveError ? undefined : head;
   for (const name of new Set([...ofRange.map(({ previousBase }) => previousBase), named?.base])) {

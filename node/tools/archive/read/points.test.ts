@@ -1,13 +1,21 @@
 // Checks the choice of a restore point in archives that were written to while their volume was unmounted.
 
 import assert from "node:assert/strict";
-import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { SeededRandom } from "../../../lib/random.ts";
 import { scratchDir } from "../../../lib/testing/scratch.ts";
 import { FileStore } from "../../object-store/file-store.ts";
 import { Archive, asArchiveError } from "../format/archive.ts";
-import { ArchiveError, decodeSegment, encodeSegment, marksOf } from "../format/format.ts";
+import {
+  ArchiveError,
+  decodeBase,
+  decodeSegment,
+  encodeRecord,
+  encodeSegment,
+  marksOf,
+  names,
+} from "../format/format.ts";
 import { rangeCount, writeArchive } from "../testing/random-archive.ts";
 import { overviewOf } from "./overview.ts";
 import { findPoint } from "./points.ts";
@@ -62,4 +70,19 @@ test("if two clusters have the same timeline number, the error offers their time
   const time = /timeline 1 of cluster b at (\S+),/.exec(error.message)?.[1] ?? assert.fail(error.message);
   const { range, end } = await findPoint(archive, { kind: "time", timeMs: Date.parse(time) });
   assert.deepEqual([range.clusterId, end.index], ["b", ranges.at(-1)?.at(-1)?.index]);
+});
+
+test("a revision or a time is ambiguous if another timeline has it in a base snapshot that is lost", async (t) => {
+  const dir = scratchDir(t);
+  const ranges = writeArchive(dir, new SeededRandom(1), (range) => (range === rangeCount ? "b" : "a"));
+  const { revision, timeMs } = ranges.at(-1)?.at(-1) ?? assert.fail();
+  const archive = new Archive(new FileStore(`${dir}/`));
+  assert.equal((await findPoint(archive, { kind: "revision", revision })).range.clusterId, "b");
+
+  const [path = ""] = globSync(`${dir}/bases/000001-*.json`);
+  const base = decodeBase(readFileSync(path), path);
+  writeFileSync(path, encodeRecord({ ...base, mark: { ...base.mark, revision, timeMs } }));
+  rmSync(`${dir}/${names.snapshot(1, base)}`);
+  await assert.rejects(findPoint(archive, { kind: "revision", revision }), /is on several timelines/);
+  await assert.rejects(findPoint(archive, { kind: "time", timeMs }), /is on several timelines/);
 });

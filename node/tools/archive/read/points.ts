@@ -8,7 +8,7 @@ import type { BaseRecord, BootstrapRecord, RangeRecord } from "../format/records
 import { openBootstrapOf, rivalsOf } from "./bootstraps.ts";
 import { stateAt, timeOfIndex, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
-import type { ListScope } from "./spans.ts";
+import type { ListScope, RangeState } from "./spans.ts";
 import { type ArchiveTimeline, timelineOf, tipsOf } from "./timelines.ts";
 
 export type Target = { readonly timeline?: number | undefined } & (
@@ -116,9 +116,9 @@ function candidatesOf(archive: Archive, overview: Overview, target: Target): Mat
     case "position":
       return atPosition(rowsOf(ranges), target);
     case "time":
-      return atTime(archive, overview, rowsOf(ranges), target.timeMs);
+      return atTime(archive, overview, ranges, target.timeMs);
     case "revision":
-      return atRevision(archive, overview, rowsOf(ranges), target.revision);
+      return atRevision(archive, overview, ranges, target.revision);
   }
 }
 
@@ -215,9 +215,10 @@ function atPosition(
 async function atTime(
   archive: Archive,
   overview: Overview,
-  rows: readonly Row[],
+  ranges: readonly RangeState[],
   timeMs: number,
 ): Promise<Matches> {
+  const rows = rowsOf(ranges);
   const bounds = {
     starts: ({ first }: Row) => first.timeMs <= timeMs,
     ends: ({ last }: Row) => timeMs <= last.timeMs,
@@ -232,11 +233,11 @@ async function atTime(
   const candidates = [...states.values()];
   const what = `the time ${timeText(timeMs)}`;
   const isTrusted = ({ period }: Row) => period.skewMs === 0;
-  const ambiguity = ambiguityText(
-    overview,
-    rows.filter((row) => isTrusted(row) || matching.includes(row)),
-    bounds,
-  );
+  const relevant = rows.filter((row) => isTrusted(row) || matching.includes(row));
+  const ambiguity = ambiguityText(overview, [
+    ...extentsOf(relevant, bounds),
+    ...lostExtentsOf(ranges, (mark) => mark.timeMs - timeMs),
+  ]);
   if (ambiguity !== undefined) return { candidates, problem: `${what} ${ambiguity}` };
   if (candidates.length > 1)
     return { candidates, problem: `${what} is ambiguous, because a clock has shown it more than once` };
@@ -252,15 +253,19 @@ async function atTime(
 async function atRevision(
   archive: Archive,
   overview: Overview,
-  rows: readonly Row[],
+  ranges: readonly RangeState[],
   revision: number,
 ): Promise<Matches> {
+  const rows = rowsOf(ranges);
   const bounds = {
     starts: ({ span }: Row) => span.firstRevision <= revision,
     ends: ({ span }: Row) => revision <= span.revisionMax,
   };
   const matching = rows.filter((row) => bounds.starts(row) && bounds.ends(row));
-  const ambiguity = ambiguityText(overview, rows, bounds);
+  const ambiguity = ambiguityText(overview, [
+    ...extentsOf(rows, bounds),
+    ...lostExtentsOf(ranges, (mark) => mark.revision - revision),
+  ]);
   const candidates: Candidate[] = [];
   for (const row of [
     ...new Map(matching.map((one) => [timelineOf(overview.tree, one.range.record), one])).values(),
@@ -275,15 +280,41 @@ async function atRevision(
   return { candidates, problem: ambiguity && `revision ${revision} ${ambiguity}` };
 }
 
-/** Returns an error text if several timelines span the target. A timeline with a gap at the target also counts. */
-function ambiguityText(
-  { tree }: Overview,
+/** Whether a part of a range starts no later than the target, and whether it ends no earlier. */
+interface Extent {
+  readonly range: RangeState;
+  readonly starts: boolean;
+  readonly ends: boolean;
+}
+
+function extentsOf(
   rows: readonly Row[],
   { starts, ends }: Readonly<Record<"starts" | "ends", (row: Row) => boolean>>,
-): string | undefined {
-  const timelines = [...Map.groupBy(rows, ({ range }) => timelineOf(tree, range.record))]
-    .filter(([, own]) => own.some(starts) && own.some(ends))
-    .map(([{ number }]) => number);
+): readonly Extent[] {
+  return rows.map((row) => ({ range: row.range, starts: starts(row), ends: ends(row) }));
+}
+
+/** Returns the parts that begin with an unusable base snapshot. `compare` is negative for a state before the target. */
+function lostExtentsOf(
+  ranges: readonly RangeState[],
+  compare: (mark: BaseRecord["mark"]) => number,
+): readonly Extent[] {
+  return ranges.flatMap((range) =>
+    range.damage
+      .flatMap(({ mark }) => mark ?? [])
+      .map((mark) => {
+        const ends = compare(mark) >= 0 || compare(range.tail?.lastMark ?? mark) >= 0;
+        return { range, starts: compare(mark) <= 0, ends };
+      }),
+  );
+}
+
+/** Returns an error text if several timelines span the target. A timeline with a gap or damage at the target also counts. */
+function ambiguityText({ tree }: Overview, extents: readonly Extent[]): string | undefined {
+  const timelines = [...Map.groupBy(extents, ({ range }) => timelineOf(tree, range.record))]
+    .filter(([, own]) => own.some(({ starts }) => starts) && own.some(({ ends }) => ends))
+    .map(([{ number }]) => number)
+    .sort((a, b) => a - b);
   return timelines.length > 1 ? `is on several timelines (${timelines.join(", ")})` : undefined;
 }
 
