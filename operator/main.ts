@@ -1,5 +1,6 @@
 // The operator's entry point: flags, logging, signals and the exit code.
 import { destination, pino } from "pino";
+import { createTransport } from "../node/common/kube/transport.ts";
 import {
   exitProcess,
   installLookup,
@@ -8,7 +9,6 @@ import {
   startThreadPool,
 } from "../node/common/lib.ts";
 import { defaultAccess } from "./kube/access.ts";
-import { createTransport } from "./kube/transport.ts";
 import { describeError, type LogFields, type Logger } from "./lib/log.ts";
 import { realClock } from "./lib/real-clock.ts";
 import { runOperator } from "./operator.ts";

@@ -2,6 +2,7 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
+import { type ApiAccess, createTransport } from "../node/common/kube/transport.ts";
 import { createPki } from "../node/common/pki/issuer.ts";
 import { type Caches, createCaches } from "./caches.ts";
 import { InstalledCrds } from "./clusters/crds.ts";
@@ -10,10 +11,8 @@ import { readCaches, readFresh, readRemainingObjects } from "./clusters/readers.
 import { type ReconcilePorts, reconcile } from "./clusters/reconcile.ts";
 import { SecretReader } from "./clusters/secret-reader.ts";
 import { tooOldOf } from "./clusters/too-old.ts";
-import type { ApiAccess } from "./kube/access.ts";
 import type { KubeClient } from "./kube/client.ts";
 import { kinds } from "./kube/objects.ts";
-import { createTransport } from "./kube/transport.ts";
 import { pause } from "./lib/clock.ts";
 import { describeError, type Logger } from "./lib/log.ts";
 import { realClock as clock } from "./lib/real-clock.ts";

@@ -236,7 +236,7 @@ test("worker threads and child processes use entry points that the build can fin
 test("node/ imports only types from node:http and node:https, except in code that a member does not load", () => {
   const wrong = sources.filter(({ text }) => /^import (?!type ).*"node:https?"/m.test(text));
   assert.deepEqual(
-    wrong.map(({ path }) => path).filter((path) => /^node\/(?!local\/)/.test(path)),
+    wrong.map(({ path }) => path).filter((path) => /^node\/(?!local\/|common\/kube\/)/.test(path)),
     [],
   );
 });

@@ -3,13 +3,8 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node";
+import type { ApiAccess } from "../../node/common/kube/transport.ts";
 import { readTextFile } from "../../node/common/lib.ts";
-
-/** `applyToHTTPSOptions` is called for every request. It rereads the CA each time, and a Pod's token once a minute. */
-export type ApiAccess = Pick<KubeConfig, "applyToHTTPSOptions"> & {
-  /** Returns null if the kubeconfig names no cluster. */
-  getCurrentCluster(): { readonly server: string } | null;
-};
 
 /** Uses `kubeconfig`, the value of KUBECONFIG, if it is set, then ~/.kube/config, then the Pod's ServiceAccount. */
 export function defaultAccess(kubeconfig: string | undefined): ApiAccess {

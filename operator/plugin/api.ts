@@ -1,13 +1,13 @@
 // The plugin's requests to the API server, within one namespace, and the explanations of their errors.
 
 import { UsageError } from "../../node/common/cli/flags.ts";
+import type { ApiServer } from "../../node/common/kube/api-server.ts";
 import { group } from "../api/group.ts";
 import { ApiError, type ApiRequest, isStatus, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { ignoreStatuses } from "../kube/requests.ts";
 import { describeError } from "../lib/log.ts";
 import type { Cluster } from "../model/objects.ts";
-import type { ApiServer } from "./access/api-server.ts";
 import { namesText } from "./text.ts";
 
 const pageSize = 500;

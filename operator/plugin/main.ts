@@ -12,8 +12,8 @@ import {
   type Program,
   readArguments,
 } from "../../node/common/cli/program.ts";
+import { apiServerOf } from "../../node/common/kube/api-server.ts";
 import { exitProcess, installLookup } from "../../node/common/lib.ts";
-import { apiServerOf } from "./access/api-server.ts";
 import { Api, explain } from "./api.ts";
 import type { Command } from "./command.ts";
 import { archive } from "./commands/archive.ts";
@@ -93,7 +93,7 @@ async function run(
   note(...warnings);
   const isJson = given.choice("output", ["json"]) !== undefined;
   const timeoutMs = timeLimitMsOf(given, "request-timeout") ?? requestTimeoutMs;
-  const server = await apiServerOf(given, environment);
+  const server = await apiServerOf(given, environment, "kubectl-etcdlike");
   const api = new Api(server, server.namespace, timeoutMs);
   return found.command.run({ api, given, words, environment, isJson });
 }

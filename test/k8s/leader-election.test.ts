@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
-import { createTransport } from "../../operator/kube/transport.ts";
+import { createTransport } from "../../node/common/kube/transport.ts";
 import { realClock } from "../../operator/lib/real-clock.ts";
 import { silentLogger } from "../../operator/lib/testing/silent-logger.ts";
 import { LeaderElection } from "../../operator/runtime/leader-election.ts";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
+import { createTransport } from "../../node/common/kube/transport.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import type { KubeClient } from "../../operator/kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../../operator/kube/objects.ts";
-import { createTransport } from "../../operator/kube/transport.ts";
 import type { Clock } from "../../operator/lib/clock.ts";
 import { realClock } from "../../operator/lib/real-clock.ts";
 import { silentLogger } from "../../operator/lib/testing/silent-logger.ts";

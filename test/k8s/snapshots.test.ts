@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
+import { createTransport } from "../../node/common/kube/transport.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { observationOf } from "../../operator/clusters/decide/testing/situation.ts";
-import { createTransport } from "../../operator/kube/transport.ts";
 import { realClock } from "../../operator/lib/real-clock.ts";
 import { silentLogger } from "../../operator/lib/testing/silent-logger.ts";
 import { SnapshotController } from "../../operator/snapshots/controller.ts";

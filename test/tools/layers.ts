@@ -68,6 +68,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/common/cli": ["node/lib"],
   "node/common": ["node/lib"],
   "node/common/pki": [],
+  "node/common/kube": ["node/common", "node/common/cli"],
   "node/local": ["node/lib", "node/observe", "node/common/pki"],
   "node/common/etcd-client": ["node/lib", "node/wire"],
   "node/member": [
@@ -106,7 +107,12 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     ...tools("kubernetes"),
   ],
   "node/tools/salvage": [...belowTools, ...archiveReaders, ...tools("datadir", "snapshot", "kubernetes")],
-  "node/tools/undo": [...belowTools, ...archiveReaders, ...tools("object-store", "kubernetes")],
+  "node/tools/undo": [
+    ...belowTools,
+    ...archiveReaders,
+    ...tools("object-store", "kubernetes"),
+    "node/common/kube",
+  ],
   "node/tools/usage": belowTools,
   "node/tools/kv": belowTools,
   "node/tools/audit": belowTools,
@@ -125,7 +131,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
 
   "operator/lib": [],
   "operator/api": ["operator/lib"],
-  "operator/kube": ["operator/lib"],
+  "operator/kube": ["operator/lib", "node/common/kube"],
   "operator/pki": ["operator/lib", "node/common/pki"],
   "operator/runtime": ["operator/lib", "operator/kube", "node/common"],
   "operator/model": ["operator/lib", "operator/api", "operator/kube"],
@@ -172,6 +178,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "operator/snapshots/decide",
   ],
   "operator/plugin": [
+    "node/common/kube",
     "node/common/cli",
     "node/common",
     "operator/lib",
@@ -184,6 +191,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "node/common/pki",
   ],
   operator: [
+    "node/common/kube",
     "operator/lib",
     "operator/api",
     "operator/kube",

@@ -7,9 +7,9 @@ import { delimiter, isAbsolute, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { isatty } from "node:tty";
 import { parseDocument } from "yaml";
-import type { Arguments } from "../../../node/common/cli/flags.ts";
-import { fieldsOf } from "../text.ts";
+import type { Arguments } from "../cli/flags.ts";
 import { type Exec, type Fields, isTrue, readKubeconfigs, resolveContext } from "./kubeconfig.ts";
+import { fieldsOf } from "./text.ts";
 
 /** The status of an ExecCredential. */
 export interface Credential {

@@ -5,13 +5,13 @@ import { existsSync } from "node:fs";
 import type { Agent, RequestOptions } from "node:https";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
-import { type Arguments, UsageError } from "../../../node/common/cli/flags.ts";
-import { readTextFile } from "../../../node/common/lib.ts";
-import { isStatus } from "../../kube/client.ts";
-import { createTransport, separateCas, type Transport } from "../../kube/transport.ts";
+import { type Arguments, UsageError } from "../cli/flags.ts";
+import { readTextFile } from "../lib.ts";
+import { isStatus } from "./client.ts";
 import { type Fields, isTrue, readKubeconfigs, resolveContext } from "./kubeconfig.ts";
 import { type Credential, execCredential, isExpired, oidcCredential } from "./login.ts";
 import { allowPendingHandshake, hostOf, proxyOf } from "./proxy.ts";
+import { createTransport, separateCas, type Transport } from "./transport.ts";
 
 export interface ApiServer {
   readonly namespace: string;
@@ -20,7 +20,11 @@ export interface ApiServer {
 }
 
 /** Rejects with an Error when a kubeconfig cannot be read or names no usable server. */
-export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessEnv): Promise<ApiServer> {
+export async function apiServerOf(
+  given: Arguments,
+  environment: NodeJS.ProcessEnv,
+  userAgent: string,
+): Promise<ApiServer> {
   const config = new (await import("@kubernetes/client-node")).KubeConfig();
   let selected = resolveContext(readKubeconfigs(given, environment), given);
   if (selected.cluster["server"] === undefined && environment["KUBERNETES_SERVICE_HOST"]) {
@@ -73,7 +77,7 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
       throw new Error("cannot get the credentials for the API server", { cause });
     });
   const access = { getCurrentCluster: () => ({ server: server.href }), applyToHTTPSOptions };
-  const transport = createTransport(access, { userAgent: "kubectl-etcdlike", usesProxy: true });
+  const transport = createTransport(access, { userAgent, usesProxy: true });
   return {
     namespace,
     send(send) {

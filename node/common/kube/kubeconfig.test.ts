@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Arguments } from "../../../node/common/cli/flags.ts";
-import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
+import { Arguments } from "../cli/flags.ts";
 import { readKubeconfigs } from "./kubeconfig.ts";
 
 test("a kubeconfig in UTF-16 is read, and one in Latin-1 is rejected", (t) => {

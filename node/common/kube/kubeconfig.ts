@@ -5,9 +5,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { parseAllDocuments } from "yaml";
-import type { Arguments } from "../../../node/common/cli/flags.ts";
-import { decodeText } from "../../../node/common/lib.ts";
-import { namesText } from "../text.ts";
+import type { Arguments } from "../cli/flags.ts";
+import { decodeText } from "../lib.ts";
+import { namesText } from "./text.ts";
 
 /** The fields of a cluster, user or context, under their names in a kubeconfig. Empty ones are left out. */
 export interface Fields {

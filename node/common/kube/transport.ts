@@ -7,7 +7,7 @@ import {
   type RequestOptions,
 } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
-import type { ApiAccess } from "./access.ts";
+import type { KubeConfig } from "@kubernetes/client-node";
 import {
   type ApiRequest,
   apiErrorOf,
@@ -15,6 +15,12 @@ import {
   type WatchEvent,
   type WatchRequest,
 } from "./client.ts";
+
+/** `applyToHTTPSOptions` is called for every request. It rereads the CA each time, and a Pod's token once a minute. */
+export type ApiAccess = Pick<KubeConfig, "applyToHTTPSOptions"> & {
+  /** Returns null if the kubeconfig names no cluster. */
+  getCurrentCluster(): { readonly server: string } | null;
+};
 
 export interface TransportOptions {
   readonly userAgent: string;
@@ -96,7 +102,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
   ): Promise<{ readonly response: IncomingMessage; readonly stopTimer: () => void }> {
     const { url, options: requestOptions } = await prepared(request);
     const send = url.protocol === "https:" ? httpsRequest : httpRequest;
-    const body = request.body === undefined ? undefined : JSON.stringify(request.body);
+    const body = request.body instanceof Uint8Array ? request.body : JSON.stringify(request.body);
     if (body !== undefined) {
       requestOptions.headers["content-type"] = request.contentType ?? "application/json";
       requestOptions.headers["content-length"] = String(Buffer.byteLength(body));
@@ -145,7 +151,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
       const { response, stopTimer } = await open(request, request.timeoutMs ?? defaultTimeoutMs);
       const text = await textOf(response, `${request.method} ${request.path}`);
       stopTimer();
-      return parseResponse(response, text);
+      return parseResponse(response, text, request.parse);
     },
 
     async watch(request: WatchRequest): Promise<void> {
@@ -167,11 +173,15 @@ async function textOf(response: IncomingMessage, what: string): Promise<string> 
   return Buffer.concat(chunks).toString("utf8");
 }
 
-function parseResponse(response: IncomingMessage, text: string): unknown {
+function parseResponse(
+  response: IncomingMessage,
+  text: string,
+  parse: (json: string) => unknown = JSON.parse,
+): unknown {
   const status = response.statusCode ?? 0;
   let body: unknown = text;
   try {
-    body = text === "" ? undefined : JSON.parse(text);
+    body = text === "" ? undefined : (status < 400 ? parse : JSON.parse)(text);
   } catch (cause) {
     if (status < 400) throw new Error("the API server's response is not JSON", { cause });
   }
