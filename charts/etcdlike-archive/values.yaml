@@ -46,7 +46,7 @@ encryption:
   recipients: []
   # -- Archive without `encryption.recipients`. Everyone who can read the location can then read all Secrets of the cluster.
   allowUnencrypted: false
-  # -- Name of a Secret whose key `identity` has the age private key. Only the rehearsal mounts it.
+  # -- Name of a Secret whose key `identity` has the age private key. Only the rehearsal mounts it, and `kubectl etcdlike` reads it.
   identitySecret: ""
 
 # -- Compression of new files, `zstd` or `none`.

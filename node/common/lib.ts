@@ -5,5 +5,6 @@ export { type BackoffOptions, backoffMs } from "../lib/backoff.ts";
 export { exitProcess } from "../lib/exit-process.ts";
 export { installLookup } from "../lib/net/lookup.ts";
 export { plainLine } from "../lib/text/plain-text.ts";
+export { shellWord } from "../lib/text/shell-word.ts";
 export { decodeText, readTextFile } from "../lib/text/text-file.ts";
 export { memberPoolThreads, startThreadPool } from "../lib/thread-pool.ts";

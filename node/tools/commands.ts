@@ -51,6 +51,7 @@ export const program: Program<Command> = {
     "archive run": async () => (await import("./archive/commands/run-command.ts")).run,
     "archive status": async () => (await import("./archive/commands/status-commands.ts")).status,
     "archive log": async () => (await import("./archive/commands/log-command.ts")).log,
+    "archive deletions": async () => (await import("./archive/commands/deletions-command.ts")).deletions,
     "archive restore": async () => (await import("./archive/commands/restore-commands.ts")).restore,
     "archive verify": async () => (await import("./archive/commands/status-commands.ts")).verify,
     "archive rehearse": async () => (await import("./archive/commands/restore-commands.ts")).rehearseCommand,

@@ -19,6 +19,7 @@ import type { Command } from "./command.ts";
 import { archive } from "./commands/archive.ts";
 import { backup, backups } from "./commands/backup.ts";
 import { consoleCommand, etcdctl, undo, usage } from "./commands/clients.ts";
+import { deletions } from "./commands/control-plane.ts";
 import { logs } from "./commands/logs.ts";
 import { fence, restart, unfence } from "./commands/members.ts";
 import { report } from "./commands/report.ts";
@@ -38,6 +39,7 @@ const commands = {
   archive,
   usage,
   restore,
+  deletions,
   undo,
   restart,
   fence,

@@ -1,492 +1,402 @@
-// An old object can make the controllers destroy what exists now. `etcdlike undo` must not write such an object.
+// The situations in which an undo of Kubernetes objects could do harm, under a real kube-apiserver and controller manager.
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { runCommand, startCommand } from "../e2e/support/command.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
-import {
-  application,
-  crdOf,
-  cronJob,
-  deployment,
-  statefulSet,
-  volume,
-} from "./support/sample-application.ts";
+import { crdOf, deployment, job, objectOf, statefulSet } from "./support/sample-application.ts";
 import { undoHarness } from "./support/undo-harness.ts";
-
-type Harness = ReturnType<typeof undoHarness>;
-
-/** Tests that share a controller manager pass this while it runs. It has no Lease, and the order of the writes suffices for it. */
-const stopped = "--controller-manager-stopped";
-
-const widget = (namespace: string, name: string, version = "v1") => ({
-  apiVersion: `example.com/${version}`,
-  kind: "Widget",
-  metadata: { namespace, name },
-});
-
-/** Returns the UIDs of the PVCs, once there are `count`. With `isOwned`, each must have an owner. */
-function untilPvcs({ itemsOf, uidsOf }: Harness, namespace: string, count: number, { isOwned = false } = {}) {
-  return eventually(`${namespace} has ${count} PVCs`, async () => {
-    const pvcs = await itemsOf(namespace, "pvc");
-    const isReady =
-      pvcs.length === count && pvcs.every(({ metadata }) => !isOwned || metadata.ownerReferences);
-    return isReady && uidsOf(namespace, "pvc");
-  });
-}
-
-async function expectRejection(finished: ReturnType<Harness["undo"]>, reason: RegExp): Promise<void> {
-  const { code, stdout, stderr } = await finished;
-  assert.equal(code, 1, stdout);
-  assert.match(stderr, reason);
-}
 
 describe("without encryption", { concurrency: true }, () => {
   const harness = undoHarness({ kind: "etcd" });
-  const { kubectl, create, uidsOf, field, revision, undo, mustUndo, undoAfter } = harness;
-  const { ownedBy, untilPods, untilCollected } = harness;
-  const patch = (object: string, fields: object, ...flags: readonly string[]) =>
-    kubectl("patch", object, "--type=merge", "-p", JSON.stringify(fields), ...flags);
+  const { get, kubectl, create, uidsOf, treeOf, field, patch, revision, connection } = harness;
+  const { undo, mustUndo, undoAfter, untilPods, untilDefaults, ownedBy, untilCollected } = harness;
+  const createNamespace = async (name: string) => {
+    await kubectl("create", "namespace", name);
+    await untilDefaults(name);
+  };
+  const controlledBy = async (namespace: string, object: string) =>
+    (await ownedBy(namespace, object, "example.com/v1")).map((owner) => ({ ...owner, controller: true }));
+  /** Returns the first version that etcd has stored of a key since its creation. */
+  const firstVersionOf = async (key: string) => {
+    const stored = async (...flags: string[]) =>
+      JSON.parse(await etcdctl(get("member"), "get", key, "-w", "json", ...flags)).kvs[0];
+    return JSON.parse(atob((await stored(`--rev=${(await stored()).create_revision}`)).value));
+  };
 
-  test("a PersistentVolume gets the policy Delete back only after its PVC", async () => {
-    const setPolicy = (persistentVolumeReclaimPolicy: string) =>
-      patch("pv/kept", { spec: { persistentVolumeReclaimPolicy } });
-    const policy = () => field("volume", "pv/kept", ".spec.persistentVolumeReclaimPolicy");
-    await kubectl("create", "namespace", "volume");
-    await create(volume("kept"), ...application("volume", { volumeName: "kept" }));
-    await eventually(async () => (await field("volume", "pvc/data", ".status.phase")) === "Bound");
-    await setPolicy("Delete");
-    const target = await revision();
-    await setPolicy("Retain");
-    await kubectl("delete", "pvc/data", "-n", "volume");
-
-    await expectRejection(undo(target, "--object=pv/kept"), /its PVC volume\/data is gone/);
-    assert.equal(await policy(), "Retain");
-    await mustUndo(target, "--object=pvc/data", "--namespace=volume");
-    await mustUndo(target, "--object=pv/kept");
-    assert.equal(await policy(), "Delete");
-    await eventually(async () => (await field("volume", "pv/kept", ".status.phase")) === "Bound");
-  });
-
-  test("a StatefulSet is not put back over more Pods than it had, if it would delete their PVCs", async () => {
-    await kubectl("create", "namespace", "scaled");
-    await create(statefulSet("scaled", { policy: { whenScaled: "Delete" } }));
-    await untilPods("scaled", 1);
-    const target = await revision();
-    await kubectl("scale", "sts/db", "--replicas=3", "-n", "scaled");
-    await untilPods("scaled", 3);
-    const pvcs = await untilPvcs(harness, "scaled", 3);
-    await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "scaled");
-
-    await expectRejection(
-      undo(target, "--object=sts/db", "--namespace=scaled"),
-      /would delete the PVC data-db-1/,
+  test("objects that exist keep their Pods, status and content, and newer ones stay", async () => {
+    const namespace = "live";
+    await createNamespace(namespace);
+    await create(
+      objectOf("Database", { namespace, name: "db" }),
+      ...["lost", "edited"].map((name) => objectOf("ConfigMap", { namespace, name })),
     );
-    assert.equal((await undo(target, "--namespace=scaled")).code, 3);
-    await untilCollected("scaled");
-    assert.deepEqual(await uidsOf("scaled", "pvc"), pvcs);
+    const ownerReferences = await controlledBy(namespace, "Database/db");
+    const pod = objectOf("Pod", { namespace, name: "db-1", ownerReferences });
+    await create(pod, job(namespace, "initialize", ownerReferences));
+    await patch(namespace, "database/db", { status: { primary: "db-1" } }, "--subresource=status");
+    const target = await revision();
+    await kubectl("delete", "pod/db-1", "cm/lost", "job/initialize", "-n", namespace);
+    await create(pod, objectOf("ConfigMap", { namespace, name: "newer" }));
+    await patch(namespace, "database/db", { status: { primary: "db-2" } }, "--subresource=status");
+    await patch(namespace, "cm/edited", { data: { a: "b" } });
+    const podUid = await field(namespace, "pod/db-1", ".metadata.uid");
+
+    const output = await mustUndo(target, "-n", namespace);
+    assert.deepEqual(output.match(/^\w+ +\/.*/gm), [
+      "keep    /registry/configmaps/live/edited (it has changed since)",
+      "create  /registry/configmaps/live/lost",
+    ]);
+    assert.equal(await field(namespace, "pod/db-1", ".metadata.uid"), podUid);
+    assert.equal(await field(namespace, "database/db", ".status.primary"), "db-2");
+    await kubectl("get", "cm/newer", "cm/lost", "-n", namespace);
   });
 
-  test("a CRD is not put back without a version in which objects are stored", async () => {
-    const name = "crd/sprockets.example.com";
-    await create(crdOf("Sprocket", "Namespaced"));
-    await kubectl("wait", "--for=condition=Established", name);
+  test("a custom resource, a StatefulSet and a finished Job are never stored without their status, and come after their dependents", async () => {
+    const namespace = "stateful";
+    await createNamespace(namespace);
+    await create(
+      objectOf("Database", { namespace, name: "db" }),
+      job(namespace, "migrate"),
+      deployment(namespace, "web"),
+    );
+    const ownerReferences = await controlledBy(namespace, "Database/db");
+    await create(
+      statefulSet(namespace, { policy: {}, ownerReferences }),
+      objectOf("Secret", { namespace, name: "password", ownerReferences }),
+    );
+    await patch(
+      namespace,
+      "database/db",
+      { status: { isInitialized: true, observedGeneration: 1, id: 2 ** 53 + 2 } },
+      "--subresource=status",
+    );
+    const jobPod = await eventually(() =>
+      kubectl("get", "pods", "-n", namespace, "-l", "job-name=migrate", "-o", "name"),
+    );
+    await patch(namespace, jobPod.trim(), { status: { phase: "Succeeded" } }, "--subresource=status");
+    await kubectl("wait", "--for=condition=Complete", "job/migrate", "-n", namespace, "--timeout=2m");
+    const currentRevision = await eventually(() => field(namespace, "sts/db", ".status.currentRevision"));
     const target = await revision();
-    const [v1] = JSON.parse(await field("default", name, ".spec.versions"));
-    await patch(name, {
-      spec: {
-        versions: [
-          { ...v1, storage: false },
-          { ...v1, name: "v2" },
-        ],
-      },
+    await kubectl("delete", "namespace", namespace);
+    await mustUndo(target, "-n", namespace);
+
+    const database = await firstVersionOf("/registry/example.com/databases/stateful/db");
+    assert.deepEqual(
+      [database.status, database.metadata.generation],
+      [{ isInitialized: true, observedGeneration: 1, id: 2 ** 53 + 2 }, 2],
+    );
+    assert.equal(
+      (await firstVersionOf("/registry/statefulsets/stateful/db")).status.currentRevision,
+      currentRevision,
+    );
+    assert.equal((await firstVersionOf("/registry/jobs/stateful/migrate")).status.succeeded, 1);
+    const created = await etcdctl(
+      get("member"),
+      "get",
+      "--prefix",
+      "/registry/",
+      "--keys-only",
+      "--sort-by=CREATE",
+    );
+    assert.deepEqual(
+      created
+        .match(/\w+(?=\/stateful\/(?:password|data-db-0|db)$)/gm)
+        ?.map((name) => name.replace(/secrets|persistent.*/, "data")),
+      ["data", "data", "statefulsets", "databases"],
+    );
+    await untilPods(namespace, 3);
+    assert.equal(await field(namespace, "sts/db", ".status.updateRevision"), currentRevision);
+    const rollout = await get("kubectl").attempt(
+      "rollout",
+      "status",
+      "deploy/web",
+      "-n",
+      namespace,
+      "--timeout=1s",
+    );
+    assert.notEqual(rollout.code, 0, "no Pod is ready");
+  });
+
+  test("--object reverts a changed object as an ordinary update, and says how to take that back", async () => {
+    const namespace = "reverted";
+    await createNamespace(namespace);
+    await create(objectOf("Database", { namespace, name: "db" }, { spec: { size: 1 } }));
+    const [uid, target] = [await field(namespace, "database/db", ".metadata.uid"), await revision()];
+    await patch(namespace, "database/db", {
+      metadata: { finalizers: ["example.com/hold"] },
+      spec: { size: 2 },
     });
-
-    await expectRejection(undo(target, `--object=${name}`), /objects may be stored as v2/);
-    assert.equal(await field("default", name, ".spec.versions[*].name"), "v1 v2");
+    await patch(namespace, "database/db", { status: { primary: "db-2" } }, "--subresource=status");
+    const flags = ["--object=database/db", "-n", namespace];
+    const state = () =>
+      field(
+        namespace,
+        "database/db",
+        ".metadata.uid} {.spec.size} {.status.primary} {.metadata.finalizers[0]",
+      );
+    const raced = await undoAfter(
+      () => patch(namespace, "database/db", { spec: { size: 3 } }),
+      target,
+      ...flags,
+    );
+    assert.deepEqual(
+      [raced.code, /^skip .*changed since the preview/m.test(raced.stdout)],
+      [3, true],
+      raced.stdout,
+    );
+    const [, back = ""] =
+      /^To take this undo back, run: etcdlike (.*)/m.exec(await mustUndo(target, ...flags)) ?? [];
+    assert.equal(await state(), `${uid} 1 db-2 example.com/hold`);
+    assert.equal((await runCommand([...back.split(" "), "--yes", ...connection()])).code, 0);
+    assert.equal(await state(), `${uid} 3 db-2 example.com/hold`);
   });
 
-  test("an operator's StatefulSet gets its old PVC back in a namespace that exists", async () => {
-    await kubectl("create", "namespace", "operated");
-    await create(widget("operated", "db"));
-    const ownerReferences = await ownedBy("operated", "Widget/db", "example.com/v1");
-    await create(statefulSet("operated", { policy: { whenDeleted: "Delete" }, ownerReferences }));
-    const pvcs = await untilPvcs(harness, "operated", 1, { isOwned: true });
+  test("a revert is refused if a StatefulSet or an operator would then delete a PVC", async () => {
+    const namespace = "scaled";
+    await createNamespace(namespace);
+    await create(objectOf("Database", { namespace, name: "db" }, { spec: { size: 1 } }));
+    await create(
+      statefulSet(namespace, {
+        policy: { whenScaled: "Delete" },
+        ownerReferences: await controlledBy(namespace, "Database/db"),
+      }),
+    );
+    await untilPods(namespace, 1);
     const target = await revision();
-    await kubectl("delete", "widget/db", "-n", "operated");
-    await untilPvcs(harness, "operated", 0);
-
-    // The StatefulSet's controller can be first with its ControllerRevision, which the undo then reports as skipped.
-    const { stdout } = await undo(target, "--namespace=operated", stopped);
-    assert.deepEqual(await untilPvcs(harness, "operated", 1, { isOwned: true }), pvcs, stdout);
+    await patch(namespace, "database/db", { spec: { size: 2 } });
+    await kubectl("scale", "sts/db", "-n", namespace, "--replicas=2");
+    await untilPods(namespace, 2);
+    for (const object of ["sts/db", "database/db"]) {
+      const { code, stderr } = await undo(target, `--object=${object}`, "-n", namespace);
+      assert.deepEqual([code, /could then delete the PVC data-db-1/.test(stderr)], [1, true], stderr);
+    }
   });
 
-  test("a newer owner is not replaced if that would delete the old objects that it has adopted", async () => {
-    await kubectl("create", "namespace", "adopted");
-    await create(deployment("adopted", "web"));
-    await untilPods("adopted", 2);
-    const target = await revision();
-    await kubectl("delete", "deploy/web", "--cascade=orphan", "-n", "adopted");
-    await create(deployment("adopted", "web"));
-    await eventually(() => field("adopted", "rs", ".items[0].metadata.ownerReferences"));
-    const uids = await uidsOf("adopted", "deploy,rs,pods");
-
-    const { code, stdout } = await undo(target, "--namespace=adopted");
-    assert.equal(code, 3);
+  test("an owner waits for a Secret that cannot be created, and the next run links the objects of the first", async () => {
+    const namespace = "limited";
+    await createNamespace(namespace);
+    await create(objectOf("Database", { namespace, name: "db" }));
+    const ownerReferences = await controlledBy(namespace, "Database/db");
+    await create(
+      ...(["Secret", "ConfigMap"] as const).map((kind) =>
+        objectOf(kind, { namespace, name: "owned", ownerReferences }),
+      ),
+    );
+    const [tree, target] = [await treeOf(namespace), await revision()];
+    await kubectl("delete", "database/db", "-n", namespace);
+    await eventually(async () => !(await treeOf(namespace)).join().includes("owned"));
+    await kubectl("create", "quota", "none", "--hard=secrets=0", "-n", namespace);
+    await eventually(() => field(namespace, "quota/none", ".status.used"));
+    const flags = ["--object=database/db", "-n", namespace];
+    const first = await undo(target, ...flags);
+    assert.equal(first.code, 3, first.stdout + first.stderr);
     assert.match(
-      stdout,
-      /^skip .*deployments\/adopted\/web \(removing this newer object would also delete web-/m,
+      first.stdout,
+      /^skip .*\/db \(its controller would replace secrets\/limited\/owned, which is not back/m,
     );
-    await untilCollected("adopted");
-    assert.deepEqual(await uidsOf("adopted", "deploy,rs,pods"), uids);
+    await kubectl("delete", "quota/none", "-n", namespace);
+    await eventually(async () => (await undo(target, ...flags)).code === 0);
+    await untilCollected(namespace);
+    assert.deepEqual(await treeOf(namespace), tree);
   });
 
-  test("a single StatefulSet is not replaced if the newer one has adopted its PVC", async () => {
-    await kubectl("create", "namespace", "single");
-    const manifest = statefulSet("single", { policy: { whenDeleted: "Delete" } });
-    await create(manifest);
-    await untilPvcs(harness, "single", 1, { isOwned: true });
+  test("an undo that is killed is finished by the next one", async () => {
+    const namespace = "killed";
+    await createNamespace(namespace);
+    await create(objectOf("Database", { namespace, name: "db" }));
+    const ownerReferences = await controlledBy(namespace, "Database/db");
+    await create(
+      ...Array.from({ length: 150 }, (_, i) =>
+        objectOf("ConfigMap", { namespace, name: `c${i}`, ownerReferences }, { data: { i: `${i}` } }),
+      ),
+    );
+    const [tree, target] = [await treeOf(namespace), await revision()];
+    await kubectl("delete", "namespace", namespace);
+    const command = startCommand([
+      "undo",
+      "-n",
+      namespace,
+      `--to-revision=${target}`,
+      "--yes",
+      ...connection(),
+    ]);
+    await eventually(() =>
+      etcdctl(get("member"), "get", `/registry/configmaps/${namespace}/c0`, "--keys-only"),
+    );
+    command.child.kill("SIGKILL");
+    await command.finished;
+    await mustUndo(target, "-n", namespace);
+    await untilDefaults(namespace);
+    assert.deepEqual(await treeOf(namespace), tree);
+  });
+
+  test("--cancel-deletion saves a CRD and the resource that holds it, but not what the garbage collector is deleting", async () => {
+    await create(crdOf("Vault", "Namespaced"));
+    await eventually(async () => (await get("kubectl").attempt("get", "vaults")).code === 0);
+    const finalizers = ["example.com/hold"];
+    const vault = (metadata: object) => ({
+      ...objectOf("Widget", { namespace: "default", ...metadata }),
+      kind: "Vault",
+    });
+    await create(
+      vault({ name: "held", finalizers }),
+      vault({ name: "free" }),
+      objectOf("Widget", { namespace: "default", name: "owner" }),
+    );
+    const ownerReferences = (await ownedBy("default", "Widget/owner", "example.com/v1")).map((one) => ({
+      ...one,
+      blockOwnerDeletion: true,
+    }));
+    await create(
+      objectOf("ConfigMap", { namespace: "default", name: "blocking", finalizers, ownerReferences }),
+    );
+    const [uid, target] = [await field("default", "vault/held", ".metadata.uid"), await revision()];
+    await kubectl("delete", "crd/vaults.example.com", "--wait=false");
+    await kubectl("delete", "widget/owner", "--cascade=foreground", "--wait=false");
+    await eventually(() => field("default", "vault/held", ".metadata.deletionTimestamp"));
+    await mustUndo(target, "--object=crd/vaults.example.com", "--cancel-deletion");
+    assert.equal(await field("default", "vault/held", ".metadata.uid}{.metadata.deletionTimestamp"), uid);
+    await kubectl("get", "vault/free");
+    const { code, stderr } = await undo(
+      target,
+      "--object=widget/owner",
+      "-n",
+      "default",
+      "--cancel-deletion",
+    );
+    assert.deepEqual([code, /the garbage collector is deleting it/.test(stderr)], [1, true], stderr);
+  });
+
+  test("a kind that is stored in a version which is not served comes back", async (t) => {
+    if (!(await kubectl("api-versions")).includes("resource.k8s.io/v1\n"))
+      return t.diagnostic("this release has no such kind");
+    await create({
+      apiVersion: "resource.k8s.io/v1",
+      kind: "DeviceClass",
+      metadata: { name: "gpu" },
+      spec: { selectors: [{ cel: { expression: "true" } }] },
+    });
     const target = await revision();
-    await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "single");
-    await create(manifest);
-    const pvcs = await untilPvcs(harness, "single", 1, { isOwned: true });
-
-    await expectRejection(
-      undo(target, "--object=sts/db", "--namespace=single"),
-      /adopted: delete it with --cascade=orphan/,
-    );
-    await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "single");
-    await mustUndo(target, "--object=sts/db", "--namespace=single", stopped);
-    assert.deepEqual(await untilPvcs(harness, "single", 1, { isOwned: true }), pvcs);
+    await kubectl("delete", "deviceclass/gpu");
+    await mustUndo(target, "--object=deviceclass/gpu");
+    assert.equal(await field("default", "deviceclass/gpu", ".spec.selectors[0].cel.expression"), "true");
   });
 
-  test("a running StatefulSet does not get its old owner if that cannot be written", async () => {
-    await kubectl("create", "namespace", "paused");
-    await create(widget("paused", "db"));
-    const ownerReferences = await ownedBy("paused", "Widget/db", "example.com/v1");
-    await create(statefulSet("paused", { policy: { whenDeleted: "Delete" }, ownerReferences }));
-    await untilPvcs(harness, "paused", 1, { isOwned: true });
-    const [uids, target] = [await uidsOf("paused", "sts,pvc"), await revision()];
-    await kubectl("delete", "widget/db", "--cascade=orphan", "-n", "paused");
-
-    // The first run would create the Widget, and the second one replace it.
-    for (const meanwhile of [
-      () => create(widget("paused", "db")),
-      () => kubectl("annotate", "widget/db", "a=1", "-n", "paused"),
-    ]) {
-      const { code, stdout } = await undoAfter(meanwhile, target, "--namespace=paused", stopped);
-      assert.equal(code, 3);
-      assert.match(
-        stdout,
-        /^skip .*statefulsets\/paused\/db \(it may own, or belong to, an object that was skipped/m,
+  test("a selection that is ambiguous, matches nothing or cannot work changes nothing", async () => {
+    await createNamespace("gone");
+    await create(
+      objectOf("ConfigMap", { namespace: "gone", name: "a" }),
+      { apiVersion: "v1", kind: "Node", metadata: { name: "old" } },
+      crdOf("Lost", "Namespaced"),
+    );
+    await eventually(async () => (await get("kubectl").attempt("get", "losts")).code === 0);
+    await create({ ...objectOf("Widget", { namespace: "default", name: "one" }), kind: "Lost" });
+    const target = await revision();
+    await kubectl("delete", "namespace/gone", "node/old", "crd/losts.example.com");
+    const other = "/other/namespaces/kube-system";
+    await etcdctl(
+      get("member"),
+      "put",
+      other,
+      JSON.stringify({ kind: "Namespace", metadata: { uid: "other" } }),
+    );
+    for (const [flags, code, message] of [
+      ["--object=node/old", 1, /a kubelet must register its Node/],
+      ["--object=lost/one -n default", 1, /its CRD is gone: first put back crd\/losts\.example\.com/],
+      ["--object=gizmo/one -n default", 1, /"gizmo" is not built in, and no CRD defined it/],
+      ["--object=cm/typo -n default", 1, /typo did not exist at revision/],
+      ["--object=cm/a -n gone", 1, /namespace\/gone does not exist/],
+      ["--namespace=typo", 1, /the namespace typo did not exist at revision/],
+      ["--namespace=default --helm-release=typo", 1, /no object of the Helm release typo/],
+      ["--namespace=gone --etcd-prefix=none", 1, /this etcd has no key \/none\/namespaces\/kube-system/],
+      ["--namespace=gone --etcd-prefix=other", 1, /the kubeconfig belongs to another cluster/],
+      ["--object=cm/a", 2, /namespaced: pass --namespace/],
+      ["--object=node/a -n default", 2, /cluster-scoped: remove --namespace/],
+    ] as const) {
+      const result = await undo(target, ...flags.split(" "));
+      assert.deepEqual(
+        [result.code, message.test(result.stderr)],
+        [code, true],
+        `${flags}: ${result.stderr}`,
       );
     }
-    await untilCollected("paused");
-    assert.deepEqual(await uidsOf("paused", "sts,pvc"), uids);
-  });
-
-  test("the dependents of a newer owner are replaced only together with it, whose status may change", async () => {
-    const deploy = async () => {
-      await create(widget("busy", "app"));
-      await create(deployment("busy", "web", await ownedBy("busy", "Widget/app", "example.com/v1")));
-      await untilPods("busy", 2);
-    };
-    await kubectl("create", "namespace", "busy");
-    await harness.untilDefaults("busy");
-    await deploy();
-    const [old, target] = [await uidsOf("busy", "widgets,deploy"), await revision()];
-    await kubectl("delete", "widget/app", "-n", "busy");
-    await untilPods("busy", 0);
-    await deploy();
-    const newer = await uidsOf("busy", "widgets,deploy,rs");
-    const undoAround = (fields: object) =>
-      undoAfter(() => patch("widget/app", fields, "-n", "busy"), target, "--namespace=busy");
-
-    assert.equal((await undoAround({ spec: { changed: true } })).code, 3);
-    assert.deepEqual(await uidsOf("busy", "widgets,deploy,rs"), newer);
-    // The Deployment's controller can be first with its ReplicaSet, which the undo then reports as skipped.
-    const { stdout } = await undoAround({ status: { changed: true } });
-    assert.deepEqual(await uidsOf("busy", "widgets,deploy"), old, stdout);
-    await untilPods("busy", 2);
-  });
-
-  test("the dependents of a newer object are not deleted before it, if its own owner stays", async () => {
-    await kubectl("create", "namespace", "middle");
-    await harness.untilDefaults("middle");
-    await create(widget("middle", "app"));
-    const deploy = async () => {
-      await create(deployment("middle", "web", await ownedBy("middle", "Widget/app", "example.com/v1")));
-      await untilPods("middle", 2);
-      await eventually(async () => (await field("middle", "deploy/web", ".status.replicas")) === "2");
-    };
-    await deploy();
-    const [old, target] = [await uidsOf("middle", "widgets,deploy"), await revision()];
-    await kubectl("delete", "deploy/web", "-n", "middle");
-    await untilPods("middle", 0);
-    await deploy();
-
-    const { stdout } = await undo(target, "--namespace=middle");
-    assert.deepEqual(await uidsOf("middle", "widgets,deploy"), old, stdout);
-    await untilPods("middle", 2);
-  });
-
-  /** A finalizer stands in for the grace period of a running Pod, and for the protection of its PVC. */
-  const hold = (object: string, namespace: string) =>
-    patch(object, { metadata: { finalizers: ["example.com/hold"] } }, "-n", namespace);
-  const untilTerminating = (namespace: string, object: string) =>
-    eventually(() => field(namespace, object, ".metadata.deletionTimestamp"));
-
-  test("a PVC that a scale-down will delete is reported for its StatefulSet, and after the confirmation", async () => {
-    await kubectl("create", "namespace", "doomed");
-    await harness.untilDefaults("doomed");
-    await create(statefulSet("doomed", { replicas: 2, policy: { whenScaled: "Delete" } }));
-    await untilPods("doomed", 2);
-    await hold("pod/db-1", "doomed");
-    const target = await revision();
-    await kubectl("create", "configmap", "newer", "-n", "doomed");
-    const scaleDown = async () => {
-      await kubectl("scale", "sts/db", "--replicas=1", "-n", "doomed");
-      await untilTerminating("doomed", "pod/db-1");
-    };
-
-    await expectRejection(
-      undoAfter(scaleDown, target, "--namespace=doomed"),
-      /data-db-1 has changed since the preview \(its current owner is deleted/,
-    );
-    const { code, stdout } = await undo(target, "--object=sts/db", "--namespace=doomed");
-    assert.match(stdout, /^skip .*doomed\/data-db-1 \(its current owner is deleted/m);
-    assert.deepEqual([code, await field("doomed", "sts/db", ".spec.replicas")], [3, "2"]);
-  });
-
-  test("the undo of one StatefulSet says how to keep its PVC that is being deleted", async () => {
-    await kubectl("create", "namespace", "ending");
-    await create(statefulSet("ending", { policy: { whenDeleted: "Delete" } }));
-    const pvcs = await untilPvcs(harness, "ending", 1, { isOwned: true });
-    await hold("pvc/data-db-0", "ending");
-    const target = await revision();
-    await kubectl("delete", "sts/db", "-n", "ending");
-    await untilTerminating("ending", "pvc/data-db-0");
-
-    const { code, stdout } = await undo(target, "--object=sts/db", "--namespace=ending", stopped);
-    assert.equal(code, 3, stdout);
-    const object = /^skip .*data-db-0 \(it is being deleted: .* --object (\S+)/m.exec(stdout)?.[1];
-    await mustUndo(target, `--object=${object}`, "--namespace=ending");
-    assert.equal(await field("ending", "pvc/data-db-0", ".metadata.deletionTimestamp"), "");
-    assert.deepEqual(await uidsOf("ending", "pvc"), pvcs);
-  });
-
-  test("one custom resource comes back from a revision at which its namespace was being deleted", async () => {
-    await kubectl("create", "namespace", "inside");
-    await create(widget("inside", "db"));
-    const uids = await uidsOf("inside", "widgets");
-    const deletion = await kubectl("delete", "--raw=/api/v1/namespaces/inside");
-    const target = Number(JSON.parse(deletion).metadata.resourceVersion);
-    await kubectl("wait", "--for=delete", "namespace/inside", "--timeout=2m");
-    await kubectl("create", "namespace", "inside");
-
-    await mustUndo(target, "--object=widget/db", "--namespace=inside");
-    assert.deepEqual(await uidsOf("inside", "widgets"), uids);
-  });
-
-  test("a newer owner stays if it adopts an old object after the preview, or if that is not reverted", async () => {
-    await kubectl("create", "namespace", "late");
-    await harness.untilDefaults("late");
-    await kubectl("create", "configmap", "old", "-n", "late");
-    const [uids, target] = [await uidsOf("late", "cm"), await revision()];
-    await create(widget("late", "newer"));
-    const ownerReferences = await ownedBy("late", "Widget/newer", "example.com/v1");
-    const undoAround = (fields: object) =>
-      undoAfter(() => patch("cm/old", { metadata: fields }, "-n", "late"), target, "--namespace=late");
-
-    await expectRejection(
-      undoAround({ ownerReferences }),
-      /late\/newer has become unsafe to change since the preview/,
-    );
-    const { code, stdout } = await undoAround({ labels: { changed: "yes" } });
-    assert.equal(code, 3);
-    assert.match(stdout, /^skip .*widgets\/late\/newer \(it may own/m);
-    await untilCollected("late");
-    assert.deepEqual(await uidsOf("late", "cm"), uids);
-  });
-
-  test("a Job that a CronJob has started since the target stays", async () => {
-    await kubectl("create", "namespace", "cron");
-    await create(cronJob("cron", "bill"));
-    const target = await revision();
-    await kubectl("annotate", "cronjob/bill", "changed=yes", "-n", "cron");
-    await kubectl("create", "job", "bill-1", "--from=cronjob/bill", "-n", "cron");
-    const jobs = await uidsOf("cron", "jobs");
-
-    assert.match(await mustUndo(target, "--namespace=cron"), /^Warning: the CronJob bill /m);
-    assert.equal(await field("cron", "cronjob/bill", ".metadata.annotations.changed"), "");
-    assert.deepEqual(await uidsOf("cron", "jobs"), jobs);
-  });
-
-  test("the preview warns that the garbage collector remembers deleted owners", async () => {
-    await kubectl("create", "namespace", "shared");
-    const plain = { apiVersion: "v1", kind: "ConfigMap", metadata: { namespace: "shared", name: "plain" } };
-    await create(widget("shared", "a"), plain);
-    const target = await revision();
-    await kubectl("delete", "widget/a", "cm/plain", "-n", "shared");
-
-    const previewOf = (object: string) =>
-      mustUndo(target, `--object=${object}`, "--namespace=shared", "--dry-run");
-    assert.match(await previewOf("widget/a"), /^Warning: .*Restart kube-controller-manager/m);
-    assert.doesNotMatch(await previewOf("cm/plain"), /Warning/);
-  });
-});
-
-describe("with a control plane for one test at a time", () => {
-  const harness = undoHarness({ kind: "etcd" });
-  const { kubectl, create, uidsOf, field, revision, undo, mustUndo, ownedBy, untilPods, untilCollected } =
-    harness;
-
-  test("a PersistentVolume is checked again after the confirmation, even if the target has been compacted by then", async () => {
-    const setPolicy = (persistentVolumeReclaimPolicy: string) =>
-      kubectl("patch", "pv/asked", "-p", JSON.stringify({ spec: { persistentVolumeReclaimPolicy } }));
-    const policy = () => field("asked", "pv/asked", ".spec.persistentVolumeReclaimPolicy");
-    const undoPolicyAfter = async (meanwhile: () => Promise<unknown>) => {
-      const target = await revision();
-      await setPolicy("Retain");
-      return harness.undoAfter(meanwhile, target, "--object=pv/asked");
-    };
-    await kubectl("create", "namespace", "asked");
-    await create(volume("asked"), ...application("asked", { volumeName: "asked" }));
-    await eventually(async () => (await field("asked", "pvc/data", ".status.phase")) === "Bound");
-    await setPolicy("Delete");
-
-    const { code, stderr } = await undoPolicyAfter(async () =>
-      etcdctl(harness.get("member"), "compact", String(await revision())),
-    );
-    assert.equal(code, 0, stderr);
-    assert.equal(await policy(), "Delete");
-    await expectRejection(
-      undoPolicyAfter(() => kubectl("delete", "pvc/data", "-n", "asked")),
-      /persistentvolumes\/asked has become unsafe to change since the preview/,
-    );
-    assert.equal(await policy(), "Retain");
-  });
-
-  test("a namespace that was created again gets its old objects while the controller manager is stopped", async () => {
-    const deploy = async () => {
-      await kubectl("create", "namespace", "again");
-      await create(widget("again", "db"), deployment("again", "web"));
-      const ownerReferences = await ownedBy("again", "Widget/db", "example.com/v1");
-      await create(statefulSet("again", { policy: {}, ownerReferences }));
-      await untilPods("again", 3);
-    };
-    await deploy();
-    const [uids, target] = [await uidsOf("again", "widgets,sts,deploy,rs"), await revision()];
-    await kubectl("delete", "namespace", "again");
-    await deploy();
-
-    await harness.get("plane").stopControllers();
-    const { stdout } = await undo(target, "--namespace=again", stopped);
-    await harness.get("plane").startControllers();
-    assert.deepEqual(stdout.match(/^skip +\S+/gm), [
-      "skip    /registry/persistentvolumeclaims/again/data-db-0",
+    const byKey = await runCommand([
+      "undo",
+      "--prefix=/registry/configmaps/gone/",
+      `--to-revision=${target}`,
+      "--yes",
+      connection()[0] ?? "",
     ]);
-    await untilCollected("again");
-    await untilPods("again", 3);
-    assert.deepEqual(await uidsOf("again", "widgets,sts,deploy,rs"), uids);
-  });
-
-  test("an owner of data comes back only while the controller manager is stopped, and then keeps its StatefulSet through a scale-down", async () => {
-    await kubectl("create", "namespace", "operator");
-    const gadget = { apiVersion: "example.com/v1", kind: "Gadget", metadata: { name: "db" } };
-    await create(widget("operator", "db"), gadget);
-    const ownerReferences = await ownedBy("operator", "Widget/db", "example.com/v1");
-    const policy = { whenDeleted: "Delete", whenScaled: "Delete" } as const;
-    /** Does what the Widget's operator would do. */
-    const reconcile = async (replicas: number) => {
-      await create(statefulSet("operator", { replicas, policy, ownerReferences }));
-      await untilPods("operator", replicas);
-      return untilPvcs(harness, "operator", replicas, { isOwned: true });
-    };
-    await reconcile(1);
-    // A dependent that outlasts its owner makes even a restarted garbage collector cache the owner as absent.
-    const held = { namespace: "operator", name: "held", ownerReferences, finalizers: ["example.com/hold"] };
-    await create({ apiVersion: "v1", kind: "ConfigMap", metadata: held });
-    const byGadget = await ownedBy("operator", "Gadget/db", "example.com/v1");
-    await create({
-      apiVersion: "v1",
-      kind: "Namespace",
-      metadata: { name: "tenant", ownerReferences: byGadget },
-    });
-    const target = await revision();
-    await kubectl("delete", "widget/db", "gadget/db", "-n", "operator");
-    await untilPvcs(harness, "operator", 0);
-
-    const single = ["--object=widget/db", "--namespace=operator"];
-    await expectRejection(undo(target, ...single), /statefulsets\/operator\/db with its data\. Stop kube-/);
-    await expectRejection(undo(target, "--namespace=operator"), /--controller-manager-stopped/);
-    await expectRejection(undo(target, "--object=gadget/db"), /namespaces\/tenant with its data/);
-    assert.deepEqual(await uidsOf("operator", "widgets,gadgets,sts"), {});
-
-    const plane = harness.get("plane");
-    await plane.stopControllers();
-    await plane.startControllers({ electsLeader: true });
-    await untilCollected("operator");
-    await expectRejection(undo(target, ...single, stopped), /kube-controller-manager is still running/);
-    await plane.stopControllers();
-    assert.doesNotMatch(await mustUndo(target, ...single, stopped), /garbage collector/);
-    await plane.startControllers();
-    const { "PersistentVolumeClaim/data-db-2": _, ...kept } = await reconcile(3);
-    assert.deepEqual(await reconcile(2), kept);
-    await untilCollected("operator");
-    assert.deepEqual(await uidsOf("operator", "pvc"), kept);
+    assert.deepEqual([byKey.code, /is a Kubernetes object/.test(byKey.stderr)], [1, true], byKey.stderr);
+    assert.equal(await etcdctl(get("member"), "get", "--prefix", "/registry/configmaps/gone/"), "");
+    assert.deepEqual(await uidsOf("default", "nodes"), {});
   });
 });
 
-describe("with encrypted workloads", { concurrency: true }, () => {
-  const encrypted = ["persistentvolumeclaims", "persistentvolumes", "statefulsets.apps"];
-  const harness = undoHarness({ kind: "etcd", encrypted });
-  const { kubectl, create, uidsOf, revision, undo, untilDefaults, untilPods, untilCollected } = harness;
-
-  test("a newer StatefulSet is not deleted, because it may own a PVC", async () => {
-    await kubectl("create", "namespace", "newer");
-    await untilDefaults("newer");
-    const target = await revision();
-    await create(statefulSet("newer", { policy: { whenDeleted: "Delete" } }));
-    await untilPvcs(harness, "newer", 1, { isOwned: true });
-    const uids = await uidsOf("newer", "sts,pvc");
-
-    assert.equal((await undo(target, "--namespace=newer")).code, 3);
-    await untilCollected("newer");
-    assert.deepEqual(await uidsOf("newer", "sts,pvc"), uids);
+describe("with encryption", () => {
+  const encrypted = {
+    secrets: "aesgcm",
+    configmaps: "secretbox",
+    "widgets.example.com": "aescbc",
+    "databases.example.com": "kms",
+    "statefulsets.apps": "aescbc",
+  } as const;
+  const { get, kubectl, create, field, revision, undo, mustUndo, untilPods } = undoHarness({
+    kind: "etcd",
+    encrypted,
   });
 
-  test("a custom resource may own a StatefulSet, so the controller manager must be stopped", async () => {
-    await kubectl("create", "namespace", "likely");
-    await create(widget("likely", "db"), statefulSet("likely", { policy: {} }));
+  test("objects come from kube-apiserver while it has the revision, and then need its keys", async () => {
+    const metadata = { namespace: "vault", name: "one" };
+    await kubectl("create", "namespace", "vault");
+    const data = { a: btoa("sesame") };
+    await create(
+      objectOf("Secret", metadata, { data }),
+      objectOf("ConfigMap", metadata, { data }),
+      objectOf("Widget", metadata, { data }),
+      objectOf("Database", metadata, { data }),
+    );
+    const [snapshot, keys, wrongKeys] = ["s.db", "encryption.json", "wrong.json"].map((name) =>
+      join(get("dir"), name),
+    ) as [string, string, string];
+    writeFileSync(wrongKeys, readFileSync(keys, "utf8").replace(/"secret":"..../g, '"secret":"AAAA'));
     const target = await revision();
-    await kubectl("delete", "widget/db", "-n", "likely");
-    await expectRejection(undo(target, "--namespace=likely"), /--controller-manager-stopped/);
+    await etcdctl(get("member"), "snapshot", "save", snapshot);
+    const deleteAll = () =>
+      kubectl("delete", "secret/one", "cm/one", "widget/one", "database/one", "-n", "vault");
+    const values = () =>
+      Promise.all(
+        ["secret", "cm", "widget", "database"].map((kind) => field("vault", `${kind}/one`, ".data.a")),
+      );
+    await deleteAll();
+    await mustUndo(target, "-n", "vault");
+    assert.deepEqual(await values(), [data.a, data.a, data.a, data.a]);
+
+    await deleteAll();
+    await etcdctl(get("member"), "compact", String(await revision()));
+    const flags = ["-n", "vault", `--snapshot=${snapshot}`];
+    for (const more of [[], [`--encryption-config=${wrongKeys}`]]) {
+      const { code, stderr } = await undo(target, ...flags, ...more);
+      assert.deepEqual(
+        [code, /cannot be read.* --encryption-config .*Nothing was changed/.test(stderr)],
+        [1, true],
+        stderr,
+      );
+    }
+    assert.equal((await undo(target, ...flags, "--skip-unreadable")).code, 3);
+    await mustUndo(target, ...flags, `--encryption-config=${keys}`);
+    assert.deepEqual(await values(), [data.a, data.a, data.a, data.a]);
   });
 
-  test("a StatefulSet with PVCs in use, and a PersistentVolume, are not reverted unread", async () => {
-    await kubectl("create", "namespace", "unread");
-    await create(statefulSet("unread", { policy: { whenScaled: "Delete" } }), volume("unread"));
+  test("an object that needs its status is refused, because its plaintext would break the list of its kind", async () => {
+    await create(statefulSet("default", { policy: {} }));
+    await untilPods("default", 1);
     const target = await revision();
-    await kubectl("scale", "sts/db", "--replicas=2", "-n", "unread");
-    await kubectl("annotate", "pv/unread", "changed=yes");
-    await untilPods("unread", 2);
-
-    await expectRejection(undo(target, "--object=sts/db", "--namespace=unread"), /cannot be decoded/);
-    await expectRejection(undo(target, "--object=pv/unread"), /cannot be decoded/);
-  });
-});
-
-describe("with encrypted Secrets", () => {
-  const harness = undoHarness({ kind: "etcd", encrypted: ["secrets"] });
-  const { kubectl, create, revision, mustUndo } = harness;
-
-  test("a Secret does not count as the owner of a PVC because it has the name of its StatefulSet", async () => {
-    await kubectl("create", "namespace", "named");
-    await kubectl("create", "secret", "generic", "db", "-n", "named");
-    await create(statefulSet("named", { policy: { whenDeleted: "Delete" } }));
-    await untilPvcs(harness, "named", 1, { isOwned: true });
-    const target = await revision();
-    await kubectl("delete", "secret/db", "-n", "named");
-    await mustUndo(target, "--object=secret/db", "--namespace=named");
+    await kubectl("delete", "sts/db");
+    const { code, stderr } = await undo(target, "--object=sts/db", "-n", "default");
+    assert.deepEqual([code, /cannot be stored for a kind that is encrypted/.test(stderr)], [1, true], stderr);
   });
 });

@@ -43,7 +43,7 @@ export const nodes: readonly KubeNode[] = [1, 2, 3].map((index) => ({
 }));
 
 /** The user that members run as. */
-const memberUser = 65_532;
+export const memberUser = 65_532;
 
 /** The first family is the primary one: the API server uses it, and it is the default for Services. */
 type Families = readonly [Family, ...Family[]];

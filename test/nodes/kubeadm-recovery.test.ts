@@ -45,6 +45,7 @@ before(async () => {
     await symlink(join(checkout, "charts"), join(homeOf(node), "charts"));
   }
   await symlink(bundledProgram(), join(homeOf(first), "etcdlike"));
+  await symlink(join(checkout, "node", "kubectl-bin.mjs"), join(homeOf(first), "kubectl-etcdlike"));
   const tools = [await kubernetesTool("kubectl"), await kubernetesTool("helm"), process.execPath].map(
     dirname,
   );
@@ -56,7 +57,8 @@ after(async () => {
   await minio.stop();
 });
 
-function guideOn(node: KubeNode, heading: string): Guide {
+/** Without the settings of archive.env, the node stands for an administrator's own machine. */
+function guideOn(node: KubeNode, heading: string, { hasSettings = true } = {}): Guide {
   const substitute = (text: string) =>
     text
       .replace("REGISTRY/etcdlike", images.member.replace(/:.*/, ""))
@@ -75,7 +77,7 @@ function guideOn(node: KubeNode, heading: string): Guide {
       helm: "helm",
       substitute,
       wrap: (command, args) => inNodeNetwork(node, command, args),
-      env: { PATH: path, BASH_ENV: join(homeOf(node), "archive.env") },
+      env: { PATH: path, ...(hasSettings && { BASH_ENV: join(homeOf(node), "archive.env") }) },
       signal: ended.signal,
     },
   );
@@ -163,30 +165,20 @@ test("an undo brings back a deleted namespace, and its application runs again", 
   await applyObjects(...shop(controlPlaneRole));
   await poll("the application responds", async () => (await shopResponse(second)) === "open secret");
   await kubectl("rollout", "status", "deployment/web", "--namespace=shop");
-  const uids = await uidsInShop();
   await kubectl("delete", "namespace", "shop", "--timeout=10m");
   await poll("the application is down", async () => (await shopResponse(second)) === "");
   await untilArchived();
 
-  const guide = guideOn(first, "Bring back a deleted namespace");
+  const guide = guideOn(first, "Bring back a deleted namespace", { hasSettings: false });
   const log = await guide.follow(1);
   t.diagnostic(log);
-  targets.revision = Number(/--to-revision (\d+)/.exec(log)?.[1]);
+  targets.revision = Number(/--namespace shop --to-revision (\d+)/.exec(log)?.[1]);
   // kube-apiserver compacts every five minutes. After that, only the archive has the objects.
   await compact(targets.revision + 1);
-  const others = nodes.slice(1).map((node) => guideOn(node, "Bring back a deleted namespace"));
-  for (const one of [guide, ...others]) await one.follow(2);
-  for (const node of nodes)
-    await poll(
-      "the controller manager has stopped",
-      async () => !(await runsStaticPod(node, "kube-controller")),
-    );
-  t.diagnostic(await guide.follow(3));
-  for (const one of [guide, ...others]) await one.follow(4);
-  await guide.follow(5);
+  t.diagnostic(await guide.follow(2));
+  await guide.follow(3);
   assert.deepEqual(guide.remaining, []);
   await poll("the application responds again", async () => (await shopResponse(second)) === "open secret");
-  assert.equal(await uidsInShop(), uids);
 });
 
 async function compact(revision: number): Promise<void> {

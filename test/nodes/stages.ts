@@ -35,6 +35,7 @@ export const stages: readonly Stage[] = [
         "cluster-chart",
         "examples",
         "timelines",
+        "undo",
         "live-settings",
         "audit-log",
         "release",

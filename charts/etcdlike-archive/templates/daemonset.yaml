@@ -16,7 +16,8 @@ spec:
     metadata:
       labels: {{- include "archive.selectorLabels" . | nindent 8 }}
         {{- with include "archive.identityLabels" . }}{{ nindent 8 . }}{{ end }}
-      {{- with .Values.podAnnotations }}
+      {{- $identity := ternary (dict "etcdlike.io/identity-secret" .Values.encryption.identitySecret) dict (ne .Values.encryption.identitySecret "") }}
+      {{- with merge $identity .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:

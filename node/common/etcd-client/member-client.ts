@@ -4,6 +4,7 @@ import { hexId } from "../../lib/ids.ts";
 import { resolvableFirst } from "../../lib/net/lookup.ts";
 import { services } from "../../wire/services.ts";
 import { Channel, type ChannelSettings, type Headers, type MethodOf } from "./channel.ts";
+import { metricsTextOf } from "./metrics-text.ts";
 import { RequestError } from "./request-error.ts";
 import { type Authenticate, type Login, Session } from "./session.ts";
 
@@ -48,6 +49,7 @@ export class MemberClient {
   readonly endpoint: string;
   readonly #channel: Channel;
   readonly #session: Session;
+  readonly #tls: MemberAccess["tls"];
   readonly #timeoutMs: number;
   readonly #authenticateAtVoter: Authenticate | undefined;
 
@@ -56,6 +58,7 @@ export class MemberClient {
     this.endpoint = endpoint;
     this.#channel = new Channel(endpoint, access);
     this.#session = new Session(access.login === undefined ? [] : [access.login]);
+    this.#tls = access.tls;
     this.#timeoutMs = access.timeoutMs ?? 10_000;
     this.#authenticateAtVoter = access.authenticateAtVoter;
   }
@@ -73,6 +76,10 @@ export class MemberClient {
       raftIndex: status.raftIndex,
       revision: status.header?.revision ?? 0,
     };
+  }
+
+  metrics(): Promise<string> {
+    return metricsTextOf(this.endpoint, this.#tls, this.#timeoutMs);
   }
 
   async hashKv(revision: number): Promise<KvHash> {

@@ -221,7 +221,8 @@ export interface UndoResult {
   readonly rejection: string;
 }
 
-export type UndoAction = "create" | "change" | "delete" | "leaseGone";
+/** The console skips the keys that have or had a lease. */
+export type UndoAction = "create" | "change" | "delete" | "skip";
 
 export interface UndoPreview {
   readonly previewRevision: number;

@@ -7,7 +7,8 @@ import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { CompareResult, type TxnRequest } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
-import { applyUndo, keysInCluster, planUndo, type Step, txnIf } from "../undo/undo.ts";
+import { spaceProblemOf } from "../undo/space.ts";
+import { applyUndo, isWrite, keysInCluster, planUndo, type Step, txnIf } from "../undo/undo.ts";
 import type { UndoPreview, UndoResult, UndoTarget } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import { currentRevision, type KeySelector, spanOf, type Task } from "./source.ts";
@@ -83,15 +84,31 @@ export async function previewUndo(
 ): Promise<UndoPreview> {
   // Read through the source first, so that a compacted revision fails with a user-friendly message.
   const previewRevision = await currentRevision(rangeOf(spanOfUndo(undo)).key, task, undo.revision);
-  const counts = { create: 0, change: 0, delete: 0, leaseGone: 0 };
+  return previewAt(previewRevision, undo, task, onProgress);
+}
+
+/** Throws an Error if the undo must not be applied. */
+async function previewAt(
+  previewRevision: number,
+  undo: UndoTarget,
+  task: Task,
+  onProgress: (text: string) => void,
+): Promise<UndoPreview> {
+  const counts = { create: 0, change: 0, delete: 0, skip: 0 };
+  let writeBytes = 0;
   const steps: UndoPreview["steps"][number][] = [];
   for await (const { action, kv } of stepsOf(undo, previewRevision, clusterOf(task).current, {
     stop: task.stop,
     onProgress,
   })) {
-    counts[action]++;
-    if (steps.length < shownStepsMax) steps.push({ action, key: keyText(kv.key) });
+    counts[isWrite(action) ? action : "skip"]++;
+    writeBytes += isWrite(action) ? kv.key.length + kv.value.length : 0;
+    if (steps.length < shownStepsMax)
+      steps.push({ action: isWrite(action) ? action : "skip", key: keyText(kv.key) });
   }
+  const writeCount = counts.create + counts.change + counts.delete;
+  const problem = await spaceProblemOf(clusterOf(task).current, { writeBytes, writeCount });
+  if (problem !== undefined) throw new Error(`Nothing was changed, because ${problem}.`);
   return { previewRevision, counts, steps };
 }
 
@@ -103,6 +120,8 @@ export async function applyPreview(
   onProgress: (text: string) => void,
 ): Promise<UndoResult> {
   const client = clusterOf(task).current;
+  // The store may have filled up since the preview.
+  await previewAt(previewRevision, undo, task, onProgress);
   const result = { done: 0, deleted: 0, leftAlone: 0, rejection: "" };
   await applyUndo(
     stepsOf(undo, previewRevision, client, { stop: task.stop, onProgress }),
@@ -138,5 +157,8 @@ function stepsOf(
       yield kv;
     }
   }
-  return planUndo({ past: keysAt(undo.revision), present: keysAt(previewRevision) }, client);
+  return planUndo({ past: keysAt(undo.revision), present: keysAt(previewRevision) }, client, {
+    includesLeased: false,
+    allowsKubernetes: false,
+  });
 }

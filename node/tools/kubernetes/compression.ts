@@ -46,10 +46,11 @@ export function hasDamagedFrame(value: Uint8Array): boolean {
 /** Says whether `framed` is a frame around the content that `other` has, with or without a frame of its own. */
 export function isFrameOf(framed: Uint8Array, other: Uint8Array): boolean {
   const frame = readCompressionFrame(framed);
-  return frame?.ok === true && equalBytes(frame.content, contentOf(other));
+  return frame?.ok === true && equalBytes(frame.content, uncompressed(other));
 }
 
-function contentOf(value: Uint8Array): Uint8Array {
+/** Returns the content of a frame, and any other value as it is. */
+export function uncompressed(value: Uint8Array): Uint8Array {
   const frame = readCompressionFrame(value);
   return frame?.ok ? frame.content : value;
 }

@@ -1,45 +1,31 @@
 // Decodes the protobuf form in which kube-apiserver stores objects into the JSON form that kubectl shows. The end-to-end test
 // compares the result with a real kube-apiserver's for every stored object.
-//
-// schema.json is generated (test/tools/kubernetes-schema.ts). A field there is "NAME:TYPE". An empty name is an embedded struct.
-// "[]" before the type is a list, "{}" a map with string keys, and "?" a field that JSON leaves out when it is zero.
 
 import { formatDuration } from "../../lib/text/duration.ts";
 import { stringOfBytes } from "../../lib/text/go-string.ts";
 import { Reader, wireBytes, wireVarint } from "../../wire/reader.ts";
 import { exactNumber, parseExact } from "./exact-json.ts";
-import schema from "./schema.json" with { type: "json" };
+import { type Message, messageOfKind, messages, parseField, type TypeMeta } from "./schema.ts";
 
 type Fields = Record<string, unknown>;
 
-const kinds = new Map<string, string>(Object.entries(schema.kinds));
-const messages = new Map<string, Readonly<Record<number, string>>>(Object.entries(schema.messages));
 /** The first bytes of an object that is stored as protobuf. */
 export const magic = Buffer.from("k8s\0");
 /** The maximum nesting depth to decode, which is far more than any Kubernetes API object has. */
 const depthMax = 50;
 
-export interface KubernetesObject {
-  readonly apiVersion: string;
-  readonly kind: string;
+export interface KubernetesObject extends TypeMeta {
   /** The object as JSON. The fields of an unknown kind, and unknown fields, are named by their numbers. */
   readonly json: string;
 }
 
 /** Returns undefined for a value that is not a well-formed Kubernetes object in protobuf. */
 export function decodeKubernetes(value: Uint8Array): KubernetesObject | undefined {
-  if (!magic.equals(value.subarray(0, magic.length))) return undefined;
+  if (!isProtobuf(value)) return undefined;
   try {
-    const envelope = bytesFields(value.subarray(magic.length));
-    const typeMeta = bytesFields(envelope(1));
-    const [apiVersion, kind] = [stringOfBytes(typeMeta(1)), stringOfBytes(typeMeta(2))];
-    const type = kinds.get(`${apiVersion}/${kind}`);
-    const fields = type === undefined ? { 1: "metadata:meta.v1.ObjectMeta" } : messages.get(type);
-    return {
-      apiVersion,
-      kind,
-      json: JSON.stringify({ apiVersion, kind, ...fieldsOf(envelope(2), fields, 0) }),
-    };
+    const typeMeta = typeMetaOf(value);
+    const fields = fieldsOf(bytesFields(value.subarray(magic.length))(2), messageOfKind(typeMeta), 0);
+    return { ...typeMeta, json: JSON.stringify({ ...typeMeta, ...fields }) };
   } catch (error) {
     // Treat the value as not a Kubernetes object: any client can store arbitrary bytes after the magic number.
     if (error instanceof Error) return undefined;
@@ -47,8 +33,18 @@ export function decodeKubernetes(value: Uint8Array): KubernetesObject | undefine
   }
 }
 
+export function isProtobuf(value: Uint8Array): boolean {
+  return magic.equals(value.subarray(0, magic.length));
+}
+
+/** Throws an Error if the protobuf is malformed. */
+export function typeMetaOf(value: Uint8Array): TypeMeta {
+  const typeMeta = bytesFields(bytesFields(value.subarray(magic.length))(1));
+  return { apiVersion: stringOfBytes(typeMeta(1)), kind: stringOfBytes(typeMeta(2)) };
+}
+
 /** Returns a lookup function for a message's length-delimited fields. A missing field is empty. */
-function bytesFields(bytes: Uint8Array): (field: number) => Uint8Array {
+export function bytesFields(bytes: Uint8Array): (field: number) => Uint8Array {
   const found = new Map<number, Uint8Array>();
   const reader = new Reader(bytes);
   while (reader.position < reader.end) {
@@ -59,11 +55,7 @@ function bytesFields(bytes: Uint8Array): (field: number) => Uint8Array {
   return (field) => found.get(field) ?? new Uint8Array(0);
 }
 
-function fieldsOf(
-  bytes: Uint8Array,
-  declared: Readonly<Record<number, string>> | undefined,
-  depth: number,
-): Fields {
+function fieldsOf(bytes: Uint8Array, declared: Message | undefined, depth: number): Fields {
   if (depth > depthMax) throw new Error("the object is nested too deeply");
   const fields: Fields = Object.create(null);
   const reader = new Reader(bytes);
@@ -75,7 +67,7 @@ function fieldsOf(
       continue;
     }
     const field = declared?.[number] ?? `field ${number}:[]${wireType === wireBytes ? "string" : "int64"}`;
-    const [, name = "", shape, type = ""] = /^([^:]*):(\W*)(.*)$/.exec(field) ?? [];
+    const { name, shape, type } = parseField(field);
     const raw = wireType === wireBytes ? reader.view() : reader.int64Id();
     if (shape === "{}") {
       const entry = bytesFields(raw as Uint8Array);

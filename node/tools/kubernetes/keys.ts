@@ -7,6 +7,7 @@
 // "services" or with an API group. The group of a CRD must have a dot, and no built-in plural has one.
 
 import { bytesOfString, stringOfBytes } from "../../lib/text/go-string.ts";
+import { shellWord } from "../../lib/text/shell-word.ts";
 import { builtInResources } from "./resources.ts";
 import { objectOf, textAt } from "./stored-object.ts";
 
@@ -78,8 +79,8 @@ export function isInNamespace(id: ObjectId, value: Uint8Array, namespace: string
 /** Returns the flags that select the same objects, for a command line in a message. */
 export function selectorText({ root, namespace, object }: Selector): string {
   return [
-    ...(object === undefined ? [] : [`--object ${object.kind}/${object.name}`]),
-    ...(namespace === undefined ? [] : [`--namespace ${namespace}`]),
-    ...(root === defaultRoot ? [] : [`--etcd-prefix ${root}`]),
+    ...(object === undefined ? [] : [`--object ${shellWord(`${object.kind}/${object.name}`)}`]),
+    ...(namespace === undefined ? [] : [`--namespace ${shellWord(namespace)}`]),
+    ...(root === defaultRoot ? [] : [`--etcd-prefix ${shellWord(root)}`]),
   ].join(" ");
 }

@@ -110,6 +110,12 @@ export function crdNameOf(path: string): string | undefined {
   return isCustom ? `${plural}.${group}` : undefined;
 }
 
+/** Returns PLURAL.GROUP, which `resourceNamed` never finds ambiguous. */
+export function qualifiedNameOf(path: string): string {
+  const builtIn = builtInResources.find((one) => one.path === path);
+  return builtIn === undefined ? (crdNameOf(path) ?? path) : `${builtIn.plural}.${builtIn.group || "core"}`;
+}
+
 /**
  * Returns the resource that `typed` names, as NAME, NAME.GROUP or NAME.VERSION.GROUP. The core group is "core" or empty.
  * Throws an Error with the choices if it names several.

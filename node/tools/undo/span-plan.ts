@@ -1,42 +1,59 @@
 // Plans the undo of a prefix or of one key.
 
 import type { Span } from "../../common/etcd-client/key-pages.ts";
-import type { MemberClient } from "../../common/etcd-client/member-client.ts";
 import { keyText } from "../../lib/text/key-text.ts";
-import type { StepFile } from "./step-file.ts";
-import { applyUndo, keysInCluster, planUndo } from "./undo.ts";
-import type { OldState } from "./undo-past.ts";
-import { leaseGoneText, type UndoPlan } from "./undo-plan.ts";
+import {
+  applyUndo,
+  isWrite,
+  keysInCluster,
+  type Outcome,
+  type Permissions,
+  planUndo,
+  skipReasons,
+} from "./undo.ts";
+import type { PlanInput, UndoPlan } from "./undo-plan.ts";
 
-export interface PlanInput {
-  readonly client: MemberClient;
-  readonly past: OldState;
-  /** The cluster's revision with which the old state is compared. */
-  readonly revision: number;
-  /** An empty file, which stays open as long as the plan is used. */
-  readonly file: StepFile;
-  readonly onProgress: (text: string) => void;
+export interface SpanOptions extends Permissions {
+  readonly span: Span;
+  /** The flags that select the span. */
+  readonly flags: string;
 }
 
-export async function planSpan(span: Span, input: PlanInput): Promise<UndoPlan> {
+export async function planSpan(
+  { span, flags, ...permissions }: SpanOptions,
+  input: PlanInput,
+): Promise<UndoPlan> {
   const { client, past, revision, file, onProgress } = input;
   const sides = { past: past.reader.keys(span), present: keysInCluster(client, span, revision) };
-  for await (const step of planUndo(sides, client, past.checkHistory)) {
+  let [writeBytes, writeCount] = [0, 0];
+  for await (const step of planUndo(sides, client, { ...permissions, onPair: past.checkHistory })) {
     file.add(step);
+    writeBytes += isWrite(step.action) ? step.kv.key.length + step.kv.value.length : 0;
+    writeCount += isWrite(step.action) ? 1 : 0;
     onProgress(`compared the keys up to ${keyText(step.kv.key)}`);
   }
   return {
     *entries() {
       for (const { action, kv } of file.steps())
-        yield action === "leaseGone"
-          ? { action: "skip", key: kv.key, reason: leaseGoneText }
-          : { action, key: kv.key };
+        yield isWrite(action)
+          ? { action, key: kv.key }
+          : { action: "skip", key: kv.key, reason: skipReasons[action] };
     },
     notes: [],
     blocker: undefined,
-    recheck: async () => ({
-      apply: (onOutcome) => applyUndo(file.steps(), client, onOutcome),
-      findDeletedAgain: async () => [],
-    }),
+    isPartial: false,
+    writeBytes,
+    writeCount,
+    apply: (report) =>
+      applyUndo(file.steps(), client, ({ kv: { key } }, outcome) =>
+        report(
+          outcome === "done" ? { action: "done", key } : { action: "skip", key, reason: reasonOf(outcome) },
+        ),
+      ),
+    takingBack: (command) => `run: ${command(flags)}`,
   };
+}
+
+function reasonOf(outcome: Exclude<Outcome, "done">): string {
+  return typeof outcome === "string" ? skipReasons[outcome] : `it cannot be written: ${outcome.details}`;
 }

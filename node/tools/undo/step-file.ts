@@ -4,9 +4,8 @@
 import { createUnnamedFile } from "../../lib/files/scratch.ts";
 import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
 import { decodeKeyValue, encodeKeyValue } from "../../wire/hot-kv.ts";
-import type { Step } from "./undo.ts";
+import { type Step, stepActions } from "./undo.ts";
 
-const actions = ["create", "change", "delete", "leaseGone"] as const;
 /** The size of a step's header: 1 byte for the action, and 4 for the length of the KeyValue that follows. */
 const headerBytes = 5;
 
@@ -22,7 +21,7 @@ export class StepFile {
   add({ action, kv }: Step): number {
     const position = this.#bytes;
     const record = Buffer.concat([Buffer.alloc(headerBytes), encodeKeyValue(kv)]);
-    record.writeUInt8(actions.indexOf(action), 0);
+    record.writeUInt8(stepActions.indexOf(action), 0);
     record.writeUInt32LE(record.length - headerBytes, 1);
     nodeDisk.pwrite(this.#file, record, this.#bytes);
     this.#bytes += record.length;
@@ -46,7 +45,7 @@ export class StepFile {
     nodeDisk.pread(this.#file, head, position);
     const record = new Uint8Array(head.readUInt32LE(1));
     nodeDisk.pread(this.#file, record, position + headerBytes);
-    const step = { action: actions[head.readUInt8(0)] as Step["action"], kv: decodeKeyValue(record) };
+    const step = { action: stepActions[head.readUInt8(0)] as Step["action"], kv: decodeKeyValue(record) };
     return { step, end: position + headerBytes + record.length };
   }
 

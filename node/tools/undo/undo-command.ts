@@ -8,65 +8,61 @@ import { successor } from "../../lib/bytes.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
+import { shellWord } from "../../lib/text/shell-word.ts";
 import { targetFlags, targetOf } from "../archive/commands/flags.ts";
 import { selectorFlags, selectorOf } from "../archive/commands/selector-flags.ts";
+import { pluginCommandOf } from "../archive/commands/undo-advice.ts";
 import { withWorkspace, workspaceFlags } from "../archive/commands/workspace.ts";
 import { Archive } from "../archive/format/archive.ts";
 import { timeText } from "../archive/read/overview.ts";
 import type { Target } from "../archive/read/points.ts";
 import { type Command, type CommandResult, type Context, fail, type Terminal } from "../command.ts";
 import { connectionFlags, connectionOf, rejectSeparateClusters, withMembers } from "../connection.ts";
-import type { Selector } from "../kubernetes/keys.ts";
 import { serversOf, storageFlags } from "../object-store/flags.ts";
 import { openStore, parseDir } from "../object-store/location.ts";
-import { planObjects } from "./kubernetes/plan.ts";
+import { objectFlags, objectPlannerOf } from "./kubernetes/flags.ts";
+import { spaceProblemOf } from "./space.ts";
 import { planSpan } from "./span-plan.ts";
 import { StepFile } from "./step-file.ts";
-import { type Outcome, tryReadAt } from "./undo.ts";
+import { tryReadAt } from "./undo.ts";
 import { type OldState, type OldStateOptions, withOldState } from "./undo-past.ts";
-import { leaseGoneText, type UndoPlan } from "./undo-plan.ts";
+import type { PlanInput, UndoPlan } from "./undo-plan.ts";
 
 const exitCodes = { done: 0, notConfirmed: 1, keysSkipped: 3 } as const;
 const keyFlagText =
   "beside --prefix, --namespace or --object, --key is the private key for --cert; without them, it is the key to put back, and the private key is --key-file";
 
-const outcomeTexts = {
-  changedMeanwhile: "it has changed since the preview",
-  leaseGone: leaseGoneText,
-  dependsOnSkipped: "it may own, or belong to, an object that was skipped: run the undo again",
-  onlyDeleted: "the newer object was deleted, but the old one could not be written: run the undo again",
-} as const;
-
 interface Undo extends OldStateOptions {
   readonly given: Arguments;
   readonly terminal: Terminal;
-  readonly selector: Selector | undefined;
+  readonly plan: (input: PlanInput) => Promise<UndoPlan>;
 }
 
 export const undoCommand: Command = {
   synopsis:
     "(--prefix PREFIX | --key KEY | --namespace NAME | --object KIND/NAME) (--to-time TIME | --to-revision N) --endpoints URL,... [flags]",
-  summary:
-    "Puts keys or Kubernetes objects back as they were, with ordinary writes to a running cluster of etcdlike or etcd.",
-  details: `Prints what it would create, change and delete, and asks for confirmation. Keys that change in the meantime, whose lease no
-longer exists, or that cannot be written are reported and left alone; the exit code is then 3. An interrupted run can be repeated.
+  summary: "Puts keys or Kubernetes objects back as they were, in a running cluster of etcdlike or etcd.",
+  details: `Prints what it would create, change and delete, and asks for confirmation. Keys that change in the meantime, have or had
+a lease, or cannot be written are reported and left alone; the exit code is then 3. An interrupted run can be repeated.
 
 The old values come from the cluster's own history. If that is compacted, they come from --archive or --snapshot.
 In KEY and PREFIX, \\xff stands for a byte, and two backslashes for one.
 
---namespace puts back a Kubernetes namespace with its objects, and --object one object. Controllers create their Pods and
-endpoints again. Volumes, and anything else outside the cluster, do not come back.`,
+--namespace creates the missing objects of a Kubernetes namespace, through kube-apiserver and with new UIDs. --object does that
+for one object and what it owned, and also reverts that object if it has changed. Neither deletes anything.`,
   wordCount: [0, 0],
   flags: {
     prefix: { value: "PREFIX", help: 'the keys to put back; --prefix "" means all keys' },
+    "include-leased": {
+      help: "also write the keys that have or had a lease, which can give a lock two holders",
+    },
+    "allow-kubernetes": { help: "with --prefix or --key, write Kubernetes objects without kube-apiserver" },
     ...selectorFlags,
+    ...objectFlags,
     ...targetFlags,
     archive: { value: "LOCATION", help: "a continuous archive of the cluster" },
     snapshot: { value: "FILE", help: "a snapshot file of the cluster; its revision is the default target" },
     "allow-other-cluster": { help: "use an archive or snapshot that is not known to come from this cluster" },
-    "controller-manager-stopped": {
-      help: "kube-controller-manager is stopped on all nodes, and stays so until the undo has ended; needed to bring back an owner of data",
-    },
     yes: { help: "do not ask for confirmation" },
     "dry-run": { help: "only print what would be done" },
     ...{ ...workspaceFlags, ...storageFlags, ...connectionFlags },
@@ -103,11 +99,22 @@ async function run(context: Context): Promise<CommandResult> {
     snapshotPath: given.text("snapshot"),
     allowsOtherCluster: given.isSet("allow-other-cluster"),
   };
+  const permissions = {
+    includesLeased: given.isSet("include-leased"),
+    allowsKubernetes: given.isSet("allow-kubernetes"),
+  };
+  const flags = given
+    .toArgv([prefix === undefined ? "key" : "prefix", "include-leased", "allow-kubernetes"])
+    .map(shellWord)
+    .join(" ");
+  const plan =
+    (await objectPlannerOf(context, selector)) ??
+    ((input) => planSpan({ span, flags, ...permissions }, input));
   await rejectSeparateClusters(connection);
   const cluster = await withMembers(context, connection);
   const { client } = await firstResponding(cluster, (one) => tryReadAt(one, span, 0));
   return withWorkspace(context, (workspace) =>
-    undo({ given, terminal: context, selector, cluster, client, span, target, workspace, ...sources }),
+    undo({ given, terminal: context, plan, cluster, client, span, target, workspace, ...sources }),
   ).finally(() => client.close());
 }
 
@@ -127,7 +134,7 @@ async function undo(context: Undo): Promise<CommandResult> {
   try {
     const plan = await withOldState(context, (past) => makePlan(past, file, context));
     const counts = preview(plan, terminal);
-    if (plan.blocker !== undefined) throw new Error(`${plan.blocker}. Nothing was changed`);
+    await checkPlan(plan, context);
     if (given.isSet("dry-run")) return { exitCode: exitCodes.done, stdout: "", stderr: "" };
     if (counts.total > 0 && !given.isSet("yes") && !(await isConfirmed(terminal))) {
       const stderr = "Nothing was changed. Answer yes, or pass --yes, to apply the changes.\n";
@@ -139,8 +146,13 @@ async function undo(context: Undo): Promise<CommandResult> {
   }
 }
 
+async function checkPlan(plan: UndoPlan, { client }: Undo): Promise<void> {
+  const problem = plan.blocker ?? (await spaceProblemOf(client, plan));
+  if (problem !== undefined) throw new Error(`${problem}. Nothing was changed`);
+}
+
 async function makePlan(past: OldState, file: StepFile, context: Undo): Promise<UndoPlan> {
-  const { given, client, span, selector, terminal, workspace } = context;
+  const { client, span, terminal, workspace } = context;
   const revision = (await tryReadAt(client, span, 0)) ?? 0;
   const time = past.timeMs === undefined ? "an unknown time" : `or before ${timeText(past.timeMs)}`;
   terminal.write(
@@ -148,9 +160,7 @@ async function makePlan(past: OldState, file: StepFile, context: Undo): Promise<
     `Comparing revision ${past.reader.revision}, from ${past.source}, with the current revision ${revision}.\n` +
       `Revision ${past.reader.revision} was written at ${time}.\n`,
   );
-  const input = { client, past, revision, file, onProgress: workspace.onProgress };
-  if (selector === undefined) return planSpan(span, input);
-  return planObjects(selector, input, { isCollectorStopped: given.isSet("controller-manager-stopped") });
+  return context.plan({ client, past, revision, file, onProgress: workspace.onProgress });
 }
 
 /** The numbers of keys that a plan writes and skips. */
@@ -160,48 +170,46 @@ interface Counts {
 }
 
 function preview(plan: UndoPlan, { write }: Terminal): Counts {
-  const counts = { create: 0, change: 0, replace: 0, delete: 0, skip: 0 };
+  const counts = { create: 0, change: 0, delete: 0, keep: 0, skip: 0 };
   for (const { action, key, reason } of plan.entries()) {
     counts[action]++;
     write(1, keyLine(action, key, reason));
   }
-  const { create, delete: deletions, skip } = counts;
-  const change = counts.change + counts.replace;
+  const { create, change, delete: deletions, skip } = counts;
   write(1, `${create} to create, ${change} to change, ${deletions} to delete, ${skip} to skip.\n`);
   for (const note of plan.notes) write(1, `${plainLine(note)}\n`);
   return { total: create + change + deletions, skip };
 }
 
 async function apply(plan: UndoPlan, { total, skip }: Counts, context: Undo): Promise<CommandResult> {
-  const { terminal, workspace } = context;
-  let [done, skipped] = [0, skip];
-  const writer = await plan.recheck();
-  const lost = await writer
-    .apply(({ kv }, outcome) => {
-      if (outcome === "done") workspace.onProgress(`put back ${++done} of ${total} keys`);
-      else {
-        skipped++;
-        terminal.write(1, keyLine("skip", kv.key, reasonOf(outcome)));
-      }
+  const { terminal, workspace, client, span } = context;
+  // The confirmation can take minutes.
+  await checkPlan(plan, context);
+  const before = await tryReadAt(client, span, 0);
+  const takingBack = plan.takingBack(
+    (flags) => `${pluginCommandOf(terminal) ?? "etcdlike undo"} ${flags} --to-revision ${before}`,
+  );
+  // This comes first, so that it is also known after an interruption.
+  if (total > 0 && takingBack !== "") terminal.write(1, `To take this undo back, ${plainLine(takingBack)}\n`);
+  const counts = { done: 0, skip, gone: 0 };
+  await plan
+    .apply(({ action, key, reason }) => {
+      counts[action]++;
+      if (reason !== undefined) terminal.write(1, keyLine(action === "done" ? "note" : action, key, reason));
+      workspace.onProgress(`put back ${counts.done} of ${total} keys`);
     })
-    .then(() => writer.findDeletedAgain())
     .catch((error: Error) => {
       throw new Error(
-        `${error.message}. At least ${done} of ${total} keys were put back: run the command again for the rest`,
+        `${error.message}. At least ${counts.done} of ${total} keys were put back: run the command again for the rest`,
       );
     });
-  for (const key of lost) terminal.write(1, keyLine("gone", key, "it was put back, and deleted again"));
-  const exitCode = skipped + lost.length === 0 ? exitCodes.done : exitCodes.keysSkipped;
-  return { exitCode, stdout: `Put back ${done} keys, and left ${skipped} alone.\n`, stderr: "" };
+  const exitCode =
+    counts.skip + counts.gone === 0 && !plan.isPartial ? exitCodes.done : exitCodes.keysSkipped;
+  return { exitCode, stdout: `Put back ${counts.done} keys, and left ${counts.skip} alone.\n`, stderr: "" };
 }
 
 function keyLine(action: string, key: Uint8Array, reason: string | undefined): string {
   return `${action.padEnd(7)} ${keyText(key)}${reason === undefined ? "" : ` (${plainLine(reason)})`}\n`;
-}
-
-function reasonOf(outcome: Exclude<Outcome, "done">): string {
-  if (typeof outcome !== "string") return `it cannot be written: ${outcome.details}`;
-  return outcomeTexts[outcome];
 }
 
 async function isConfirmed({ write }: Terminal): Promise<boolean> {

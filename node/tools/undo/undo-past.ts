@@ -37,6 +37,8 @@ export interface OldState {
   /** An upper bound on the time when the revision was written, if known. */
   readonly timeMs: number | undefined;
   readonly source: string;
+  /** True if the running cluster has these keys at this revision, so that kube-apiserver can read them too. */
+  readonly isClusterHistory?: true;
   /** Compares a key's current and old versions. Throws an Error if they show that the backup is of another timeline. */
   readonly checkHistory?: ((now: KeyValue, old: KeyValue | undefined) => void) | undefined;
 }
@@ -58,7 +60,12 @@ export async function withOldState<T>(options: OldStateOptions, use: OnOldState<
     (await tryReadAt(client, span, revision)) !== undefined
   ) {
     const timeMs = await timeInCluster(options, revision);
-    return use({ reader: clusterSource(client, revision), timeMs, source: "the cluster's history" });
+    return use({
+      reader: clusterSource(client, revision),
+      timeMs,
+      source: "the cluster's history",
+      isClusterHistory: true,
+    });
   }
   if (archive !== undefined) return fromArchive(archive, options, use);
   if (revision === undefined && target.kind === "time") {

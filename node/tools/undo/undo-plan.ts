@@ -1,30 +1,42 @@
 // The plan of an undo: what the preview shows, and the writes that follow the confirmation.
 
-import type { Outcome, Step } from "./undo.ts";
+import type { MemberClient } from "../../common/etcd-client/member-client.ts";
+import type { Writes } from "./space.ts";
+import type { StepFile } from "./step-file.ts";
+import type { OldState } from "./undo-past.ts";
+
+export interface PlanInput {
+  readonly client: MemberClient;
+  readonly past: OldState;
+  /** The cluster's revision with which the old state is compared. */
+  readonly revision: number;
+  /** An empty file, which stays open as long as the plan is used. */
+  readonly file: StepFile;
+  readonly onProgress: (text: string) => void;
+}
 
 export interface PlanEntry {
-  /** "replace" is a change of a Kubernetes object into another one with the same name. */
-  readonly action: "create" | "change" | "replace" | "delete" | "skip";
+  /** "keep" is an object that differs, and that the undo was not asked to revert. */
+  readonly action: "create" | "change" | "delete" | "keep" | "skip";
   readonly key: Uint8Array;
-  /** Why the key is skipped. */
   readonly reason?: string;
 }
 
-export interface UndoPlan {
+/** "gone" is an object that was written, and that a controller has deleted right away. */
+export type Report = (
+  outcome: Omit<PlanEntry, "action"> & { readonly action: "done" | "skip" | "gone" },
+) => void;
+
+export interface UndoPlan extends Writes {
   entries(): Iterable<PlanEntry>;
   /** The lines that the preview shows after the entries. */
   readonly notes: readonly string[];
   /** Why the plan must not be applied. The preview is shown all the same. */
   readonly blocker: string | undefined;
-  /** Throws an Error if the cluster has changed since the preview in a way that conditional writes do not detect. */
-  recheck(): Promise<PlanWriter>;
+  /** Whether something stays lost even if every write succeeds. */
+  readonly isPartial: boolean;
+  /** Reports one outcome for each write. After a rejection, any of the writes may have been applied. */
+  apply(report: Report): Promise<void>;
+  /** Says how to take the undo back, or returns "". `command` completes the flags of a selection to an undo of this one. */
+  takingBack(command: (flags: string) => string): string;
 }
-
-export interface PlanWriter {
-  /** Reports one outcome for each entry that is not skipped. Rejects as `applyUndo` does. */
-  apply(onOutcome: (step: Step, outcome: Outcome) => void): Promise<void>;
-  /** Returns the keys that `apply` wrote, and that a Kubernetes controller has deleted right away. */
-  findDeletedAgain(): Promise<readonly Uint8Array[]>;
-}
-
-export const leaseGoneText = "its lease no longer exists";

@@ -10,6 +10,7 @@ import { recordAt } from "../../core/mvcc/records.ts";
 import type { BackendReader } from "../../lib/backend.ts";
 import { compareBytes, equalBytes } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
+import { keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
 import {
@@ -24,29 +25,59 @@ import {
 import { services } from "../../wire/services.ts";
 import { clockToleranceMs } from "../archive/time.ts";
 import { isFrameOf } from "../kubernetes/compression.ts";
+import { encryptionKeyOf, isKubernetesValue } from "../kubernetes/stored-object.ts";
 
 export const requestTimeoutMs = 60_000;
 const pageBytes = 4 << 20;
 const pageKeysMax = 2_000;
 const leaseCacheMax = 100_000;
 /** The size limits of one transaction, within etcd's defaults of 128 operations (including nested ones) and 1.5 MiB. */
-export const batchLimits = { stepsMax: 32, bytesMax: 512 * 1024 };
+const batchLimits = { stepsMax: 32, bytesMax: 512 * 1024 };
+
+export const skipReasons = {
+  leased: "it has or had a lease, as a lock or an election does",
+  // Without its lease, the key would never expire.
+  leaseGone: "its lease no longer exists",
+  // One value with a retired key makes kube-apiserver fail to list its whole kind.
+  encrypted: "kube-apiserver has encrypted it, and may not have that key any more",
+  changedMeanwhile: "it has changed since the preview",
+} as const;
+
+export const stepActions = ["create", "change", "delete", "leased", "leaseGone", "encrypted"] as const;
 
 export interface Step {
-  /** "leaseGone": the key's lease no longer exists. Without the lease the key would never expire, so it is skipped. */
-  readonly action: "create" | "change" | "delete" | "leaseGone";
+  /** A write, or the reason to skip the key. */
+  readonly action: (typeof stepActions)[number];
   /** The key, with its old value and lease. `modRevision` is the key's current mod revision, or 0. */
   readonly kv: KeyValue;
-  /** Earlier steps of the same transaction, which need none themselves. This step is applied only together with them. */
-  readonly needs?: readonly Step[];
+}
+
+export function isWrite(action: Step["action"]): action is "create" | "change" | "delete" {
+  return !(action in skipReasons);
+}
+
+/** What an undo of keys does only if the user asks for it. */
+export interface Permissions {
+  readonly includesLeased: boolean;
+  readonly allowsKubernetes: boolean;
 }
 
 /** A stream of key-value pairs, in key order. */
 export type KeyValues = AsyncIterable<KeyValue> | Iterable<KeyValue>;
 
+interface Sides {
+  readonly past: KeyValues;
+  readonly present: KeyValues;
+}
+
+/** A key at the target revision and now. At least one of the versions exists. */
+export interface KeyPair {
+  readonly old: KeyValue | undefined;
+  readonly now: KeyValue | undefined;
+}
+
 /** A RequestError holds the reason why the cluster rejected the write of this key. */
-export type Outcome =
-  "done" | "changedMeanwhile" | "leaseGone" | "dependsOnSkipped" | "onlyDeleted" | RequestError;
+export type Outcome = "done" | "changedMeanwhile" | "leaseGone" | RequestError;
 
 /** Returns the current revision if `revision` (0 = current) is readable, else undefined. Rejects with a RequestError. */
 export async function tryReadAt(
@@ -125,42 +156,62 @@ export function* keysInStore(reader: BackendReader, span: Span, revision: number
   }
 }
 
-/**
- * Yields the steps that turn `present` into `past`, in key order. `client` is used to check which leases exist.
- * `onPair` gets each present key with its past version, if the key existed.
- */
-export async function* planUndo(
-  { past, present }: { readonly past: KeyValues; readonly present: AsyncIterator<KeyValue> },
-  client: MemberClient,
-  onPair: (now: KeyValue, old: KeyValue | undefined) => void = () => {},
-): AsyncGenerator<Step> {
-  const isAlive = leaseChecker(client);
-  const advance = async (): Promise<KeyValue | undefined> => (await present.next()).value;
-  const deletion = (kv: KeyValue): Step => {
-    onPair(kv, undefined);
-    return { action: "delete", kv: codecs.KeyValue.create({ key: kv.key, modRevision: kv.modRevision }) };
-  };
+/** Yields the keys of both sides, in key order. */
+export async function* keyPairsOf({ past, present }: Sides): AsyncGenerator<KeyPair> {
+  const current = (async function* () {
+    yield* present;
+  })();
+  const advance = async () => (await current.next()).value ?? undefined;
   let now = await advance();
   for await (const old of past) {
     for (; now !== undefined && compareBytes(now.key, old.key) < 0; now = await advance())
-      yield deletion(now);
+      yield { old: undefined, now };
     const same = now !== undefined && equalBytes(now.key, old.key) ? now : undefined;
-    if (same !== undefined) {
-      onPair(same, old);
-      now = await advance();
-    }
-    // kube-apiserver before 1.38 reads no compressed value, so an undo takes compression back, but does not add it.
-    const isUnchanged =
-      same?.lease === old.lease && (equalBytes(old.value, same.value) || isFrameOf(old.value, same.value));
-    if (isUnchanged) continue;
-    const action = !(await isAlive(old.lease)) ? "leaseGone" : same === undefined ? "create" : "change";
-    yield { action, kv: { ...old, modRevision: same?.modRevision ?? 0 } };
+    if (same !== undefined) now = await advance();
+    yield { old, now: same };
   }
-  for (; now !== undefined; now = await advance()) yield deletion(now);
+  for (; now !== undefined; now = await advance()) yield { old: undefined, now };
+}
+
+/**
+ * Yields the steps that turn `present` into `past`, in key order. `client` is used to check which leases exist. `onPair` gets
+ * each present key with its past version. Throws an Error at a Kubernetes object that it would write without permission.
+ */
+export async function* planUndo(
+  sides: Sides,
+  client: MemberClient,
+  options: Permissions & {
+    readonly onPair?: ((now: KeyValue, old: KeyValue | undefined) => void) | undefined;
+  },
+): AsyncGenerator<Step> {
+  const isAlive = leaseChecker(client);
+  for await (const { old, now } of keyPairsOf(sides)) {
+    if (now !== undefined) options.onPair?.(now, old);
+    if (old !== undefined && now !== undefined && isUnchanged(old, now)) continue;
+    const versions = [old, now].filter((one) => one !== undefined);
+    const { key } = versions[0] as KeyValue;
+    if (!options.allowsKubernetes && versions.some(({ value }) => isKubernetesValue(value)))
+      throw new Error(
+        `${keyText(key)} is a Kubernetes object, and writing its key would bypass kube-apiserver's checks and finalizers. ` +
+          'Use "etcdlike undo" with --namespace or --object, or with --allow-kubernetes to write the keys all the same',
+      );
+    const kv = { ...(old ?? codecs.KeyValue.create({ key })), modRevision: now?.modRevision ?? 0 };
+    if (!options.includesLeased && versions.some(({ lease }) => lease !== noLease))
+      yield { action: "leased", kv };
+    else if (old === undefined) yield { action: "delete", kv };
+    else if (encryptionKeyOf(old.value) !== undefined) yield { action: "encrypted", kv };
+    else if (!(await isAlive(old.lease))) yield { action: "leaseGone", kv };
+    else yield { action: now === undefined ? "create" : "change", kv };
+  }
+}
+
+/** kube-apiserver before 1.38 reads no compressed value, so an undo takes compression back, but does not add it. */
+function isUnchanged(old: KeyValue, now: KeyValue): boolean {
+  return now.lease === old.lease && (equalBytes(old.value, now.value) || isFrameOf(old.value, now.value));
 }
 
 /** Returns a function that says whether a key can be attached to a lease. It asks the cluster once for each lease. */
-export function leaseChecker(client: MemberClient): (id: LeaseId) => Promise<boolean> {
+function leaseChecker(client: MemberClient): (id: LeaseId) => Promise<boolean> {
   const leases = new Map<LeaseId, boolean>();
   return async (ID) => {
     if (ID === noLease) return true;
@@ -173,15 +224,15 @@ export function leaseChecker(client: MemberClient): (id: LeaseId) => Promise<boo
 }
 
 /** Applies the steps, and reports each outcome. On a RequestError, the steps in that request may have been applied. */
-export async function applyUndo<S extends Step>(
-  steps: Iterable<S> | AsyncIterable<S>,
+export async function applyUndo(
+  steps: Iterable<Step> | AsyncIterable<Step>,
   client: MemberClient,
-  onOutcome: (step: S, outcome: Outcome) => void,
+  onOutcome: (step: Step, outcome: Outcome) => void,
 ): Promise<void> {
-  let pending: S[] = [];
+  let pending: Step[] = [];
   let pendingBytes = 0;
   for await (const step of steps) {
-    if (step.action === "leaseGone") continue;
+    if (!isWrite(step.action)) continue;
     const bytes = 2 * step.kv.key.length + step.kv.value.length;
     if (pending.length === batchLimits.stepsMax || pendingBytes + bytes > batchLimits.bytesMax) {
       await applyBatch(pending, client, onOutcome);
@@ -198,24 +249,14 @@ export async function applyUndo<S extends Step>(
 const batchErrors =
   /requested lease not found|too many operations|request is too large|larger than max|permission denied/;
 
-async function applyBatch<S extends Step>(
-  steps: readonly S[],
+async function applyBatch(
+  steps: readonly Step[],
   client: MemberClient,
-  onOutcome: (step: S, outcome: Outcome) => void,
+  onOutcome: (step: Step, outcome: Outcome) => void,
 ): Promise<void> {
   const [only, ...others] = steps;
   if (only === undefined) return;
-  const skipped = new Set<Step>();
-  const isHeldBack = (step: Step) => step.needs?.some((one) => skipped.has(one)) === true;
-  const report = (step: S, outcome: Outcome) => {
-    if (outcome !== "done") skipped.add(step);
-    onOutcome(step, isHeldBack(step) ? "dependsOnSkipped" : outcome);
-  };
-  // All compares are evaluated before the first write, so a step can repeat those of the steps that it needs.
-  const success = steps.map((step): RequestOp => {
-    const compare = [step, ...(step.needs ?? [])].flatMap((one) => txnOf(one).compare);
-    return { request: { case: "requestTxn", value: { ...txnOf(step), compare } } };
-  });
+  const success = steps.map((step): RequestOp => ({ request: { case: "requestTxn", value: txnOf(step) } }));
   const request = others.length === 0 ? txnOf(only) : codecs.TxnRequest.create({ success });
   try {
     const { succeeded, responses } = await client.call(services.kv.txn, request, requestTimeoutMs);
@@ -223,15 +264,12 @@ async function applyBatch<S extends Step>(
       const response = responses[i]?.response;
       const isDone =
         others.length === 0 ? succeeded : response?.case === "responseTxn" && response.value.succeeded;
-      report(step, isDone ? "done" : "changedMeanwhile");
+      onOutcome(step, isDone ? "done" : "changedMeanwhile");
     }
   } catch (error) {
     if (!(error instanceof RequestError) || !batchErrors.test(error.details)) throw error;
-    if (others.length === 0) return report(only, error.details.includes("lease") ? "leaseGone" : error);
-    for (const step of steps) {
-      if (isHeldBack(step)) report(step, "dependsOnSkipped");
-      else await applyBatch([step], client, report);
-    }
+    if (others.length === 0) return onOutcome(only, error.details.includes("lease") ? "leaseGone" : error);
+    for (const step of steps) await applyBatch([step], client, onOutcome);
   }
 }
 

@@ -4,7 +4,7 @@ import { type Flags, UsageError } from "../../../node/common/cli/flags.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { archiveIn } from "../../render/archive.ts";
 import { identityKey } from "../../render/artifact.ts";
-import { objectStorageOf } from "../../render/object-storage.ts";
+import { type ObjectStorage, objectStorageOf } from "../../render/object-storage.ts";
 import { explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { privateFile, runChild } from "../connect/child.ts";
@@ -61,11 +61,20 @@ has to respond. "delete" needs the cluster's name and --timeline, and cannot be 
 };
 
 /** Returns the URI, flags and variables that `etcdlike` needs to access the cluster's archive. Rejects if it cannot. */
-export async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
+export async function archiveAccessOf(context: Context, { metadata, spec }: Cluster) {
   const { destination, encryption } = spec.backup?.continuous ?? {};
   if (destination === undefined) throw new Error(`cluster ${metadata.name} has no spec.backup.continuous`);
   const storage = objectStorageOf(archiveIn(destination, metadata));
   if (storage === undefined) throw new Error("an archive on a PVC cannot be read from this machine");
+  return storageAccessOf(context, storage, encryption?.identitySecretRef?.name);
+}
+
+/** The Secrets are in the namespace of the context's API. */
+export async function storageAccessOf(
+  { api, given }: Context,
+  storage: ObjectStorage,
+  identitySecret: string | undefined,
+) {
   const { service, uri, flags, credentialsSecretRef, caSecretRef } = storage;
   const givenEndpoint = given.value(`${service}-endpoint`);
   const environment: NodeJS.ProcessEnv = { ...storage.variables };
@@ -79,8 +88,8 @@ export async function archiveAccessOf({ api, given }: Context, { metadata, spec 
       "storage-ca.crt",
       (await secretOf(api, caSecretRef.name))["ca.crt"] ?? "",
     );
-  if (encryption?.identitySecretRef !== undefined && given.text("age-identity") === undefined)
-    environment["ETCDLIKE_AGE_IDENTITY"] = await secretOf(api, encryption.identitySecretRef.name).then(
+  if (identitySecret !== undefined && given.text("age-identity") === undefined)
+    environment["ETCDLIKE_AGE_IDENTITY"] = await secretOf(api, identitySecret).then(
       (entries) => entries[identityKey],
       (error) => void note(`Warning: encrypted files cannot be read: ${explain(error)}`),
     );

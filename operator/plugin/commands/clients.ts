@@ -9,6 +9,7 @@ import { runChild } from "../connect/child.ts";
 import { connectTo, memberNamed, servingMembers } from "../connect/connection.ts";
 import { copyAsText, note, print, printJson } from "../terminal.ts";
 import { accessFlags, archiveAccessOf } from "./archive.ts";
+import { objectFlags, undoObjects } from "./control-plane.ts";
 
 const userFlag: Flags = {
   "etcd-user": { value: "NAME", help: "authenticate as this EtcdLikeUser instead of root" },
@@ -118,9 +119,16 @@ export const usage: Command = {
   },
 };
 
-const undoFlags: Flags = {
+const keyFlags: Flags = {
   prefix: { value: "PREFIX", help: 'the keys to put back; "" means all keys' },
   key: { value: "KEY", help: "one key to put back" },
+  "include-leased": {
+    help: "also write the keys that have or had a lease, which can give a lock two holders",
+  },
+  "allow-kubernetes": { help: "with --prefix or --key, write Kubernetes objects without kube-apiserver" },
+};
+
+const undoFlags: Flags = {
   "to-time": { value: "TIME", help: 'a time such as 2026-03-10T02:00:00Z or "10m ago"' },
   "to-revision": { value: "N", help: "a revision" },
   timeline: { value: "N", help: "read the old values from this timeline of the archive" },
@@ -136,21 +144,30 @@ const undoFlags: Flags = {
 };
 
 export const undo: Command = {
-  synopsis: "[CLUSTER] (--prefix PREFIX | --key KEY) (--to-time TIME | --to-revision N) [flags]",
-  summary: "Puts the keys under a prefix back as they were, while the cluster keeps running.",
-  details: `Prints a preview and asks for confirmation. Compacted values come from the cluster's archive in object storage. The exit code
-is 3 if keys were skipped because they had changed again, had lost their lease or could not be written.`,
+  synopsis:
+    "(--namespace NAME | --object KIND/NAME | [CLUSTER] --prefix PREFIX | [CLUSTER] --key KEY) (--to-time TIME | --to-revision N) [flags]",
+  summary: "Brings back deleted Kubernetes objects, or puts the keys of a cluster back as they were.",
+  details: `Prints a preview and asks for confirmation. The exit code is 3 if something was skipped.
+
+With --prefix or --key, it writes to an EtcdLikeCluster, and compacted values come from that cluster's archive in object storage.
+Otherwise it creates the missing objects of this Kubernetes cluster, whose etcd and archive it finds from the chart etcdlike-archive.
+"kubectl etcdlike deletions" prints such commands.`,
   wordCount: [0, 1],
-  flags: { ...undoFlags, ...userFlag },
+  flags: { ...keyFlags, ...undoFlags, ...objectFlags, ...userFlag },
   async run(context) {
     const { api, given, words, isJson } = context;
     const prefix = given.text("prefix");
     const key = given.text("key");
-    if ((prefix === undefined) === (key === undefined))
-      throw new UsageError("either --key or --prefix is required");
+    const hasKeys = given.oneOf("prefix", "key") !== undefined;
+    if (!hasKeys && !given.has("namespace") && !given.has("object"))
+      throw new UsageError("one of --namespace, --object, --prefix and --key is required");
+    const misplaced = Object.keys(hasKeys ? objectFlags : keyFlags).find((name) => given.has(name));
+    if (misplaced !== undefined)
+      throw new UsageError(`--${misplaced} ${hasKeys ? "excludes" : "needs"} --prefix or --key`);
     if (given.oneOf("to-time", "to-revision") === undefined && given.text("snapshot") === undefined)
       throw new UsageError("--to-time or --to-revision is required");
     given.integer("to-revision", 1);
+    if (!hasKeys) return undoObjects(context, Object.keys(undoFlags));
     const cluster = await api.cluster(words[0]);
     const connection = await connectTo(context, cluster, { members: servingMembers(cluster) });
     const hasArchive = cluster.spec.backup?.continuous !== undefined && given.text("snapshot") === undefined;
@@ -164,9 +181,13 @@ is 3 if keys were skipped because they had changed again, had lost their lease o
       args: [
         "undo",
         ...(archive ? [`--archive=${archive.uri}`, ...archive.args] : []),
-        ...given.toArgv(Object.keys(undoFlags)),
+        ...given.toArgv(Object.keys({ ...keyFlags, ...undoFlags })),
       ],
-      environment: { ...connection, ...archive?.environment },
+      environment: {
+        ...connection,
+        ...archive?.environment,
+        ETCDLIKE_UNDO_COMMAND: `kubectl etcdlike undo ${cluster.metadata.name} --namespace ${api.namespace}`,
+      },
       onOutput: (output) => copyAsText(output, isJson ? process.stderr : process.stdout),
     });
     const done = given.isSet("dry-run") ? "Previewed" : "Applied";

@@ -99,8 +99,7 @@ export async function connectTo(
   const files = isTls(responding) ? (proxy?.entries ?? entries) : {};
   const fileOf = (key: string) => files[key] && privateFile(key, files[key]);
   return {
-    ETCDCTL_DIAL_TIMEOUT: "10s",
-    ...Object.fromEntries(Object.entries(environment).filter(([name]) => !connectionVariable.test(name))),
+    ...withoutConnection(environment),
     ETCDCTL_ENDPOINTS: ports
       .map((port) => `${isTls(responding) ? "https" : "http"}://127.0.0.1:${port}`)
       .join(),
@@ -109,6 +108,12 @@ export async function connectTo(
     ETCDCTL_KEY: fileOf("tls.key"),
     ...(entries["password"] && { ETCDCTL_USER: entries["username"], ETCDCTL_PASSWORD: entries["password"] }),
   };
+}
+
+/** Returns the user's environment for a client that connects through a forwarded port. */
+export function withoutConnection(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const kept = Object.entries(environment).filter(([name]) => !connectionVariable.test(name));
+  return { ETCDCTL_DIAL_TIMEOUT: "10s", ...Object.fromEntries(kept) };
 }
 
 /** Returns the credentials from the binding Secret and the cluster's other Secrets; none without TLS and auth. */

@@ -1,4 +1,4 @@
-// Port forwarding through the API server. client-node's PortForward is not used, because it has no backpressure and drops
+// Port forwarding and commands in Pods, through the API server. client-node's PortForward is not used, because it has no backpressure and drops
 // the reason for a rejection.
 
 import { once } from "node:events";
@@ -14,6 +14,7 @@ import { note } from "../terminal.ts";
 import { fieldsOf } from "../text.ts";
 
 const channels = { data: 0, error: 1 } as const;
+const execChannels = { stdout: 1, status: 3 } as const;
 const connectionsMax = 256;
 /** The maximum response size, many times that of a member's metrics page. */
 const bodyBytesMax = 4 << 20;
@@ -22,10 +23,44 @@ const bodyBytesMax = 4 << 20;
 export function openTunnel(api: Api, pod: string, port: number): Promise<Duplex> {
   const path = resourcePath(kinds.pod, { namespace: api.namespace, name: pod, subresource: "portforward" });
   const request = { method: "GET", path, query: { ports: String(port) } } as const;
-  return api.server.send(async (to) => upgrade(await to.prepared(request), api.timeoutMs));
+  return api.server.send(async (to) => upgrade(await to.prepared(request), api.timeoutMs, streamOf));
 }
 
-function upgrade({ url, options }: { url: URL; options: object }, timeoutMs: number): Promise<Duplex> {
+/** Runs a short command in a container, and resolves with its standard output. Rejects if it fails. */
+export function outputOf(
+  api: Api,
+  {
+    pod,
+    container,
+    command,
+  }: { readonly pod: string; readonly container: string; readonly command: readonly string[] },
+): Promise<string> {
+  const path = resourcePath(kinds.pod, { namespace: api.namespace, name: pod, subresource: "exec" });
+  return api.server.send(async (to) => {
+    const request = await to.prepared({ method: "GET", path, query: { container, stdout: "true" } });
+    for (const word of command) request.url.searchParams.append("command", word);
+    return upgrade(request, api.timeoutMs, (socket) => resultOf(socket, api.timeoutMs));
+  });
+}
+
+async function resultOf(socket: WebSocket, timeoutMs: number): Promise<string> {
+  const texts = new Map<number | undefined, string>();
+  socket.on("message", (message: Buffer) => {
+    const text = (texts.get(message[0]) ?? "") + message.subarray(1).toString();
+    if (texts.set(message[0], text).size > 4 || text.length > bodyBytesMax) socket.terminate();
+  });
+  await once(socket, "close", { signal: AbortSignal.timeout(timeoutMs) }).finally(() => socket.terminate());
+  const { status, message = "the connection was closed" } =
+    fieldsOf(texts.get(execChannels.status) ?? "") ?? {};
+  if (status !== "Success") throw new Error(`cannot run a command in the Pod: ${message}`);
+  return texts.get(execChannels.stdout) ?? "";
+}
+
+function upgrade<T>(
+  { url, options }: { url: URL; options: object },
+  timeoutMs: number,
+  use: (socket: WebSocket) => T | Promise<T>,
+): Promise<T> {
   const socket = new WebSocket(url, ["v4.channel.k8s.io"], {
     ...(options as ClientOptions),
     // The API server forwards the request to the kubelet, which rejects "Accept: application/json".
@@ -35,7 +70,7 @@ function upgrade({ url, options }: { url: URL; options: object }, timeoutMs: num
   });
   return new Promise((resolve, reject) => {
     socket.on("error", reject);
-    socket.on("open", () => resolve(streamOf(socket)));
+    socket.on("open", () => resolve(use(socket)));
     socket.on("unexpected-response", (_, response) => {
       bodyOf(response)
         .then(

@@ -34,7 +34,14 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     await put(client, "app/3", "old");
     const broken = await valuesOf(client);
 
-    const args = ["undo", "--prefix=app/", `--to-revision=${revision}`, "--endpoints", member.endpoint];
+    const args = [
+      "undo",
+      "--prefix=app/",
+      `--to-revision=${revision}`,
+      "--endpoints",
+      member.endpoint,
+      "--include-leased",
+    ];
     const declined = startCommand(args);
     declined.child.stdin.end();
     const { code, stdout } = await declined.finished;
@@ -61,6 +68,46 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await mustRun([...args, "--dry-run"]),
       /^0 to create, 1 to change, 0 to delete, 2 to skip\.$/m,
     );
+  });
+
+  test(`${kind}: undo leaves a lock to its holder, and prints the command that takes it back`, async (t) => {
+    const member = await startMember(t, { kind });
+    const client = connect(t, member.clientUrl);
+    const { ID: lease } = await client.call(services.lease.leaseGrant, { ID: leaseId(0n), TTL: 600 });
+    await put(client, "app/leader", "first", { lease });
+    const revision = await put(client, "app/setting", "good");
+    await put(client, "app/setting", "mistake");
+    await put(client, "app/leader", "second");
+    await put(client, "app/lock/1", "", { lease });
+    const [before, flags] = [await valuesOf(client), ["--yes", "--endpoints", member.endpoint]];
+    const { code, stdout } = await runCommand([
+      "undo",
+      "--prefix=app/",
+      `--to-revision=${revision}`,
+      ...flags,
+    ]);
+    assert.deepEqual([code, await valuesOf(client)], [3, { ...before, "app/setting": "good" }]);
+    const [, back = ""] = /^To take this undo back, run: etcdlike (.*)/m.exec(stdout) ?? [];
+    await mustRun([...back.split(" "), ...flags]);
+    assert.deepEqual(await valuesOf(client), before);
+  });
+}
+
+for (const tool of ["etcd", "etcd-3.5"] as const) {
+  test(`${tool}: undo writes nothing if the keys would exceed the quota`, async (t) => {
+    const member = await startMember(t, { kind: "etcd", tool, flags: ["--quota-backend-bytes=5000000"] });
+    const client = connect(t, member.clientUrl);
+    let revision = 0;
+    for (let i = 0; i < 100; i++) revision = await put(client, `app/${i}`, "x".repeat(30_000));
+    await etcdctl(member, "del", "--prefix", "app/");
+    const undo = ["undo", `--to-revision=${revision}`, "--yes", "--endpoints", member.endpoint];
+    const { code, stderr } = await runCommand([...undo, "--prefix=app/"]);
+    assert.deepEqual(
+      [code, /needs about .* Nothing was changed/.test(stderr), await valuesOf(client)],
+      [1, true, {}],
+      stderr,
+    );
+    await mustRun([...undo, "--key=app/0"]);
   });
 }
 

@@ -82,7 +82,13 @@ test("a Secret that kube-apiserver has compressed is masked, listed with both si
   const { valueBytes, uncompressedBytes } = JSON.parse(log.trim().split("\n").at(-1) ?? "");
   assert.deepEqual([valueBytes, uncompressedBytes], [packed.value.length, plain.value.length]);
 
-  const undo = ["undo", `--prefix=${prefix}`, `--to-revision=${target.revision}`, "--yes"];
+  const undo = [
+    "undo",
+    `--prefix=${prefix}`,
+    `--to-revision=${target.revision}`,
+    "--yes",
+    "--allow-kubernetes",
+  ];
   const output = await mustRun([...undo, "--endpoints", member.endpoint]);
   assert.match(output, /^1 to create, 1 to change, 0 to delete, 0 to skip\.$/m);
   assert.deepEqual((await stored(member, "kept")).value, plain.value);

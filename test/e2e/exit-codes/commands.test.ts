@@ -290,6 +290,12 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     ...readerScenario("archive", scratchFlags),
     partial: [[(dir) => [forkedArchive, ...scratchFlags(dir)], /the list may lack/]],
   },
+  "archive deletions": {
+    ...readerScenario("archive", (dir) => [...scratchFlags(dir), "--since=2020-01-01T00:00:00Z"]),
+    partial: [
+      [(dir) => [forkedArchive, ...scratchFlags(dir), "--since=2020-01-01T00:00:00Z"], /the list may lack/],
+    ],
+  },
   "archive restore": readerScenario("archive", dataDirFlags),
   "archive bootstrap": readerScenario("archive", memberFlags),
   "archive delete": {

@@ -97,6 +97,46 @@ async function archived(): Promise<readonly string[]> {
   return ["status", "first"];
 }
 
+/** Adds a running Pod of the chart etcdlike-archive for that archive. */
+async function withArchiverPod(): Promise<readonly string[]> {
+  await archived();
+  const stringData = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
+  const labels = { name: "etcdlike-archive", instance: "archive", component: "archiver" };
+  const metadata = { name: "archiver", namespace: "kube-system" };
+  const args = [
+    `s3://${minio.bucket}/default.first.archive`,
+    `--s3-endpoint=${minio.endpoint}`,
+    "--s3-path-style",
+  ];
+  const spec = {
+    hostNetwork: true,
+    containers: [
+      { name: "archiver", image: "etcdlike", args, envFrom: [{ secretRef: { name: "archiver" } }] },
+    ],
+    volumes: [{ name: "etcd-data", hostPath: { path: "/var/lib/etcd" } }],
+  };
+  const podLabels = Object.fromEntries(
+    Object.entries(labels).map(([name, value]) => [`app.kubernetes.io/${name}`, value]),
+  );
+  const { code, stderr } = await apply(
+    admin,
+    { apiVersion: "v1", kind: "ServiceAccount", metadata: { ...metadata, name: "default" } },
+    { apiVersion: "v1", kind: "Secret", metadata, stringData },
+    { apiVersion: "v1", kind: "Pod", metadata: { ...metadata, labels: podLabels }, spec },
+  );
+  assert.equal(code, 0, stderr);
+  await admin(
+    "patch",
+    "pod/archiver",
+    "-n",
+    "kube-system",
+    "--subresource=status",
+    "-p",
+    '{"status":{"phase":"Running"}}',
+  );
+  return [];
+}
+
 const reportIn = (dir: string) => join(dir, "report.tar.gz");
 
 const scenarios: Readonly<Record<string, Scenario>> = {
@@ -144,6 +184,11 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   archive: {
     works: archived,
     fails: [[() => ["status", "other"], /"other"/]],
+    interruptAt: atConnect,
+  },
+  deletions: {
+    works: withArchiverPod,
+    fails: [[() => ["--archiver=a/b"], /etcdlike-archive/]],
     interruptAt: atConnect,
   },
   undo: readerScenario("--key=key", "--to-revision=1", "--dry-run"),

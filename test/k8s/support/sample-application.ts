@@ -1,8 +1,9 @@
 // The manifests of a small application, for the tests that delete objects and put them back.
 
+/** Go escapes the characters of these arguments in JSON, and JavaScript does not. */
 const podTemplate = (app: string) => ({
   metadata: { labels: { app } },
-  spec: { containers: [{ name: "main", image: "example.com/app" }] },
+  spec: { containers: [{ name: "main", image: "example.com/app", args: ["a && b > c"] }] },
 });
 
 /** Has two Pods. */
@@ -79,18 +80,29 @@ export function statefulSet(
   };
 }
 
-export function cronJob(namespace: string, name: string): object {
+export function job(namespace: string, name: string, ownerReferences: readonly object[] = []): object {
   const template = { spec: { ...podTemplate(name).spec, restartPolicy: "Never" } };
   return {
     apiVersion: "batch/v1",
-    kind: "CronJob",
-    metadata: { namespace, name },
-    spec: { schedule: "0 0 1 1 *", jobTemplate: { spec: { template } } },
+    kind: "Job",
+    metadata: { namespace, name, ownerReferences },
+    spec: { template },
   };
 }
 
-export function crdOf(kind: string, scope: "Namespaced" | "Cluster"): object {
+/** `metadata` needs a namespace and a name. */
+export function objectOf(
+  kind: "Secret" | "ConfigMap" | "Database" | "Widget" | "Pod",
+  metadata: object,
+  fields: object = {},
+): object {
+  const apiVersion = kind === "Database" || kind === "Widget" ? "example.com/v1" : "v1";
+  return { apiVersion, kind, metadata, ...(kind === "Pod" && { spec: podTemplate("pod").spec }), ...fields };
+}
+
+export function crdOf(kind: string, scope: "Namespaced" | "Cluster", { hasStatus = false } = {}): object {
   const plural = `${kind.toLowerCase()}s`;
+  const additionalPrinterColumns = [{ name: "Size", type: "integer", jsonPath: ".spec.size" }];
   const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
   return {
     apiVersion: "apiextensions.k8s.io/v1",
@@ -100,7 +112,16 @@ export function crdOf(kind: string, scope: "Namespaced" | "Cluster"): object {
       group: "example.com",
       scope,
       names: { kind, plural, shortNames: [plural.slice(0, 3)] },
-      versions: [{ name: "v1", served: true, storage: true, schema }],
+      versions: [
+        {
+          name: "v1",
+          served: true,
+          storage: true,
+          schema,
+          additionalPrinterColumns,
+          ...(hasStatus && { subresources: { status: {} } }),
+        },
+      ],
     },
   };
 }

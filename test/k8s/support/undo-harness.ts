@@ -11,6 +11,7 @@ import { runCommand, startCommand } from "../../e2e/support/command.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberKind, start } from "../../tools/member.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
+import { startKmsPlugin } from "./kms-plugin.ts";
 import { apply, type Cli, kubectlFor } from "./kubectl.ts";
 import { crdOf } from "./sample-application.ts";
 
@@ -19,28 +20,31 @@ interface Item {
   readonly metadata: {
     readonly name: string;
     readonly uid: string;
-    readonly ownerReferences?: readonly { readonly uid: string }[];
+    readonly ownerReferences?: readonly { readonly uid: string; readonly name: string }[];
+    readonly managedFields?: readonly { readonly manager: string }[];
   };
 }
 
-const storedKinds = "deploy,rs,sts,controllerrevisions,svc,cm,secrets,sa,pvc,roles,ingresses,widgets";
+const storedKinds =
+  "deploy,rs,sts,controllerrevisions,svc,cm,secrets,sa,pvc,roles,ingresses,widgets,databases";
 
 interface Started {
   dir: string;
   member: Member;
   plane: ControlPlane;
   kubectl: Cli;
+  stopKms: () => void;
 }
 
 export interface UndoHarnessOptions {
   readonly kind: MemberKind;
   readonly prefixFlags?: readonly string[];
-  /** The resources that kube-apiserver encrypts. */
-  readonly encrypted?: readonly string[];
+  /** The resources that kube-apiserver encrypts, each with its provider. */
+  readonly encrypted?: Readonly<Record<string, "aescbc" | "aesgcm" | "secretbox" | "kms">>;
 }
 
-/** Registers the hooks that start and stop the control plane. It has the CRDs Widget and Gadget. Call this in a suite. */
-export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarnessOptions) {
+/** Registers the hooks that start and stop the control plane. It has the CRDs Widget, Database and Gadget. Call this in a suite. */
+export function undoHarness({ kind, prefixFlags = [], encrypted }: UndoHarnessOptions) {
   const started: Partial<Started> = {};
   const get = <K extends keyof Started>(name: K) =>
     must(started[name], "the harness has started") as Started[K];
@@ -50,9 +54,14 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
     started.dir = dir;
     started.member = await start({ kind });
     const flags = [`--etcd-servers=${started.member.clientUrl}`, ...prefixFlags];
-    if (encrypted.length > 0) flags.push(await encryptionFlag(dir, encrypted));
+    started.stopKms = await startKmsPlugin(kmsEndpointIn(dir));
+    if (encrypted !== undefined) flags.push(await encryptionFlag(dir, encrypted));
     const crds = join(dir, "crds.json");
-    const items = [crdOf("Widget", "Namespaced"), crdOf("Gadget", "Cluster")];
+    const items = [
+      crdOf("Widget", "Namespaced"),
+      crdOf("Database", "Namespaced", { hasStatus: true }),
+      crdOf("Gadget", "Cluster"),
+    ];
     await writeFile(crds, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
     started.plane = await startControlPlane({ storage: { flags }, withCrds: crds, withControllers: true });
     started.kubectl = await kubectlFor(started.plane.adminKubeconfig);
@@ -60,6 +69,7 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
   after(async () => {
     await started.plane?.stop();
     await started.member?.stop();
+    started.stopKms?.();
     await rm(get("dir"), { recursive: true, force: true });
   });
 
@@ -69,7 +79,7 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
     assert.equal(code, 0, stderr);
   };
   const itemsOf = async (namespace: string, kinds: string): Promise<readonly Item[]> =>
-    JSON.parse(await kubectl("get", kinds, "-n", namespace, "-o", "json")).items;
+    JSON.parse(await kubectl("get", kinds, "-n", namespace, "-o", "json", "--show-managed-fields")).items;
   const uidsOf = async (namespace: string, kinds = storedKinds) =>
     Object.fromEntries(
       (await itemsOf(namespace, kinds)).map(({ kind, metadata }) => [
@@ -77,22 +87,35 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
         metadata.uid,
       ]),
     );
+  /** Returns the names of the objects, each with the names of its owners. An owner with another UID has a question mark. */
+  const treeOf = async (namespace: string) => {
+    const items = await itemsOf(namespace, storedKinds);
+    const uids = [
+      await field(namespace, `namespace/${namespace}`, ".metadata.uid"),
+      ...items.map(({ metadata }) => metadata.uid),
+    ];
+    return items.map(({ kind, metadata: { name, ownerReferences = [] } }) =>
+      [
+        `${kind}/${name}`,
+        ...ownerReferences.map((owner) => `${owner.name}${uids.includes(owner.uid) ? "" : "?"}`),
+      ].join(" < "),
+    );
+  };
   const field = (namespace: string, object: string, path: string) =>
     kubectl("get", object, "-n", namespace, "-o", `jsonpath={${path}}`);
+  const patch = (namespace: string, object: string, body: object, ...flags: readonly string[]) =>
+    kubectl("patch", object, "-n", namespace, "--type=merge", `--patch=${JSON.stringify(body)}`, ...flags);
   const revision = async (): Promise<number> =>
     JSON.parse(await etcdctl(get("member"), "get", "none", "-w", "json")).header.revision;
+  const connection = () => [
+    `--endpoints=${get("member").endpoint}`,
+    `--kubeconfig=${get("plane").adminKubeconfig}`,
+    ...prefixFlags,
+  ];
   const undo = (target: number, ...flags: readonly string[]) =>
-    runCommand(
-      [
-        "undo",
-        `--to-revision=${target}`,
-        "--yes",
-        `--endpoints=${get("member").endpoint}`,
-        ...prefixFlags,
-        ...flags,
-      ],
-      { timeoutMs: 120_000 },
-    );
+    runCommand(["undo", `--to-revision=${target}`, "--yes", ...connection(), ...flags], {
+      timeoutMs: 300_000,
+    });
   const mustUndo = async (target: number, ...flags: readonly string[]) => {
     const { code, stdout, stderr } = await undo(target, ...flags);
     assert.equal(code, 0, stdout + stderr);
@@ -104,8 +127,7 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
     target: number,
     ...flags: readonly string[]
   ) => {
-    const endpoints = `--endpoints=${get("member").endpoint}`;
-    const command = startCommand(["undo", `--to-revision=${target}`, endpoints, ...prefixFlags, ...flags]);
+    const command = startCommand(["undo", `--to-revision=${target}`, ...connection(), ...flags]);
     await command.printed("Apply these changes?");
     await meanwhile();
     command.child.stdin.end("y\n");
@@ -141,6 +163,9 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
     create,
     itemsOf,
     uidsOf,
+    treeOf,
+    connection,
+    patch,
     field,
     revision,
     undo,
@@ -153,12 +178,30 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
   };
 }
 
-async function encryptionFlag(dir: string, resources: readonly string[]): Promise<string> {
-  const providers = [{ aescbc: { keys: [{ name: "key1", secret: randomBytes(32).toString("base64") }] } }];
+function kmsEndpointIn(dir: string): string {
+  return `unix://${join(dir, "kms.sock")}`;
+}
+
+/** Writes encryption.json. */
+async function encryptionFlag(
+  dir: string,
+  encrypted: NonNullable<UndoHarnessOptions["encrypted"]>,
+): Promise<string> {
+  const keys = () => [{ name: "key1", secret: randomBytes(32).toString("base64") }];
   const config = {
     apiVersion: "apiserver.config.k8s.io/v1",
     kind: "EncryptionConfiguration",
-    resources: [{ resources, providers }],
+    resources: Object.entries(encrypted).map(([resource, provider]) => ({
+      resources: [resource],
+      providers: [
+        {
+          [provider]:
+            provider === "kms"
+              ? { apiVersion: "v2", name: "plugin", endpoint: kmsEndpointIn(dir), timeout: "30s" }
+              : { keys: keys() },
+        },
+      ],
+    })),
   };
   await writeFile(join(dir, "encryption.json"), JSON.stringify(config));
   return `--encryption-provider-config=${join(dir, "encryption.json")}`;

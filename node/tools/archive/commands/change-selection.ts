@@ -19,7 +19,7 @@ import {
   resourceNamed,
   resourceOfCrd,
 } from "../../kubernetes/resources.ts";
-import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
+import { isTerminating, mayBeTerminating, objectOf } from "../../kubernetes/stored-object.ts";
 import type { Change, ChangeValues } from "../restore/changes.ts";
 import { idOfSelected } from "./selector-flags.ts";
 
@@ -77,7 +77,8 @@ export type DeletionStage = "begins" | "ends" | "unknown";
 
 /** Returns undefined for a change that neither begins nor ends a deletion. */
 export function deletionStageOf({ type }: Change, values: ChangeValues): DeletionStage | undefined {
-  if (type === "put" && !isTerminating(objectOf(values.last()))) return undefined;
+  if (type === "put" && !(mayBeTerminating(values.last()) && isTerminating(objectOf(values.last()))))
+    return undefined;
   const previous = values.previous();
   const before = previous && objectOf(previous);
   if (type === "put") return before === undefined || isTerminating(before) ? undefined : "begins";

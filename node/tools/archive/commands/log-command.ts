@@ -4,8 +4,6 @@ import { partialExitCode } from "../../../common/cli/program.ts";
 import { textOf } from "../../../lib/bytes.ts";
 import { bytesOfString } from "../../../lib/text/go-string.ts";
 import { keyOfText } from "../../../lib/text/key-text.ts";
-import { plainLine } from "../../../lib/text/plain-text.ts";
-import { shellWord } from "../../../lib/text/shell-word.ts";
 import { type CommandResult, fail, formatFlag, printed, wantsJson } from "../../command.ts";
 import { type Selector, selectorText } from "../../kubernetes/keys.ts";
 import { timeText } from "../read/overview.ts";
@@ -14,6 +12,7 @@ import { type DeletionStage, deletionStageOf, roleFinder } from "./change-select
 import { type ArchiveContext, timeHelp, timelineFlag, withArchive } from "./flags.ts";
 import { changeHeading, changeJson, changeLine } from "./output.ts";
 import { selectorFlags, selectorOf } from "./selector-flags.ts";
+import { undoCommandOf } from "./undo-advice.ts";
 import { valueFields, valueLines } from "./value-output.ts";
 import { withWorkspace, workspaceFlags } from "./workspace.ts";
 
@@ -35,16 +34,6 @@ of a Kubernetes object's change is always the API server.`,
   },
   run,
 });
-
-/** The flags that `undo` needs too, to read the same archive. */
-const repeatedFlags = [
-  "s3-endpoint",
-  "s3-region",
-  "s3-path-style",
-  "azure-endpoint",
-  "gcs-endpoint",
-  ...Object.keys(workspaceFlags),
-];
 
 /** A change that begins or ends the deletion of the selected object or Namespace. */
 interface Deletion {
@@ -116,8 +105,8 @@ function undoRevisionOf({ change, stage }: Deletion, { object }: Selector): numb
     : undefined;
 }
 
-function adviceFor(deletion: Deletion, selector: Selector, { words, given }: ArchiveContext): string {
-  const { revision, timeMs, timeline, fate, key } = deletion.change;
+function adviceFor(deletion: Deletion, selector: Selector, context: ArchiveContext): string {
+  const { revision, timeMs, key } = deletion.change;
   const undoRevision = undoRevisionOf(deletion, selector);
   if (deletion.stage === "ends") return "\nThe last deletion began before the first change that is listed.\n";
   if (undoRevision === undefined)
@@ -125,16 +114,12 @@ function adviceFor(deletion: Deletion, selector: Selector, { words, given }: Arc
   const { root, object } = selector;
   // A Namespace is deleted together with its objects, so undoing only the Namespace would leave it empty.
   const isNamespace = object !== undefined && textOf(key) === `${root}namespaces/${object.name}`;
-  const flags = [
-    selectorText(isNamespace ? { root, namespace: object.name, object: undefined } : selector),
-    `--to-revision ${undoRevision}`,
-    `--archive ${shellWord(words[0] ?? "")}`,
-    ...repeatedFlags.flatMap((name) => given.list(name).map((value) => shellWord(`--${name}=${value}`))),
-    ...(fate === undefined ? [] : [`--timeline ${timeline}`]),
-  ];
+  const selection = selectorText(
+    isNamespace ? { root, namespace: object.name, object: undefined } : selector,
+  );
   const time = timeMs === undefined ? "" : `, at ${timeText(timeMs)}`;
   return (
     `\nThe last deletion began with revision ${revision}${time}. To undo it, add the connection flags to:\n` +
-    `  etcdlike undo ${plainLine(flags.join(" "))}\n`
+    `  ${undoCommandOf(selection, deletion.change, context)}\n`
   );
 }

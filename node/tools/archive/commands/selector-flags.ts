@@ -6,6 +6,19 @@ import { fail } from "../../command.ts";
 import { defaultRoot, type ObjectId, type ObjectSelector, type Selector } from "../../kubernetes/keys.ts";
 import type { Resource } from "../../kubernetes/resources.ts";
 
+export const rootFlag: Flags = {
+  "etcd-prefix": {
+    value: "PREFIX",
+    default: defaultRoot.slice(0, -1),
+    help: "kube-apiserver's --etcd-prefix",
+  },
+};
+
+/** Returns the storage prefix, with a slash at both ends. */
+export function rootOf(given: Arguments): string {
+  return posix.join("/", given.required("etcd-prefix"), "/");
+}
+
 export const selectorFlags: Flags = {
   namespace: {
     value: "NAME",
@@ -13,11 +26,7 @@ export const selectorFlags: Flags = {
     help: "a Kubernetes namespace with its objects; with --object, that object's namespace",
   },
   object: { value: "KIND/NAME", help: "one Kubernetes object, such as deployment/web" },
-  "etcd-prefix": {
-    value: "PREFIX",
-    default: defaultRoot.slice(0, -1),
-    help: "kube-apiserver's --etcd-prefix, for --namespace and --object",
-  },
+  ...rootFlag,
 };
 
 /** Returns undefined if neither --namespace nor --object is given. */
@@ -29,7 +38,7 @@ export function selectorOf(given: Arguments): Selector | undefined {
   }
   given.oneOf("prefix", "namespace");
   given.oneOf("prefix", "object");
-  const root = posix.join("/", given.required("etcd-prefix"), "/");
+  const root = rootOf(given);
   const namespace = given.parsed("namespace", "the name of a namespace", (text) =>
     /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(text) ? text : undefined,
   );

@@ -1,9 +1,7 @@
 // Reads the metrics that the Overview page needs from a member's /metrics. etcd and etcdlike use the same names.
 
-import type { IncomingMessage } from "node:http";
-import { contextOf, type MemberTls } from "../../../common/etcd-client/member-client.ts";
-
-const textBytesMax = 16 << 20;
+import type { MemberTls } from "../../../common/etcd-client/member-client.ts";
+import { metricsTextOf } from "../../../common/etcd-client/metrics-text.ts";
 
 /** Counters since the member's start. */
 export interface MemberMetrics {
@@ -31,28 +29,7 @@ export async function fetchMetrics(
   tls: MemberTls | undefined,
   timeoutMs: number,
 ): Promise<MemberMetrics> {
-  const isSecure = endpoint.startsWith("https:");
-  const { get } = isSecure ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http");
-  const secure = isSecure
-    ? { secureContext: contextOf(tls), rejectUnauthorized: tls?.skipsVerification !== true }
-    : {};
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get(
-      `${endpoint}/metrics`,
-      { ...secure, agent: false, signal: AbortSignal.timeout(timeoutMs) },
-      resolve,
-    ).on("error", (cause: NodeJS.ErrnoException) => {
-      // A port that serves only gRPC responds with an HTTP/2 frame.
-      const isParseError = cause.code?.startsWith("HPE_") === true;
-      reject(isParseError ? new Error("the port does not serve HTTP/1", { cause }) : cause);
-    });
-  });
-  let text = "";
-  for await (const chunk of response.setEncoding("utf8")) {
-    text += chunk;
-    if (text.length > textBytesMax) throw new Error(`the metrics are larger than ${textBytesMax} bytes`);
-  }
-  if (response.statusCode !== 200) throw new Error(`the status is ${response.statusCode}`);
+  const text = await metricsTextOf(endpoint, tls, timeoutMs);
   const samples = (pattern: RegExp) =>
     [...text.matchAll(pattern)].map(([, label = "", value]) => [label, Number(value)] as const);
   const requests = samples(/^grpc_server_started_total\{[^}]*grpc_method="(\w+)"[^}]*\} (\S+)/gm);

@@ -1,54 +1,32 @@
-// Finds Kubernetes objects at one revision, without reading the objects of other namespaces.
+// Finds the keys under which kube-apiserver stores objects, so that an undo need not read those of other namespaces.
 
 import { type Span, spanOfPrefix } from "../../../common/etcd-client/key-pages.ts";
 import { compareBytes, successor } from "../../../lib/bytes.ts";
 import { bytesOfString } from "../../../lib/text/go-string.ts";
-import type { KeyValue } from "../../../wire/rpc.ts";
-import {
-  idOfKey,
-  isInNamespace,
-  type NamespaceSelector,
-  type ObjectId,
-  splitKey,
-} from "../../kubernetes/keys.ts";
+import { idOfKey, splitKey } from "../../kubernetes/keys.ts";
 import { builtInResources, crdPath, type Resource, resourceOfCrd } from "../../kubernetes/resources.ts";
 import type { KeySource } from "../key-source.ts";
+import { transientPaths } from "./kinds.ts";
 
 /** Far more resource types than kube-apiserver can serve. Each one costs a request. */
 const pathsMax = 20_000;
 
-export interface StoredObject {
-  readonly id: ObjectId;
-  readonly kv: KeyValue;
-}
-
-/** Yields the objects in a namespace, except its Events. Those record the past, and expire within an hour. */
-export async function* objectsInNamespace(
+/** Returns the spans that hold the objects of a namespace, or of the whole cluster. */
+export async function spansOfObjects(
   source: KeySource,
-  { root, namespace }: NamespaceSelector,
-): AsyncGenerator<StoredObject> {
-  const builtIn = builtInResources.filter(({ isNamespaced, path }) => isNamespaced && path !== "events");
-  for (const path of [...builtIn.map((one) => one.path), ...(await otherPaths(source, root))]) {
-    for await (const object of objectsBelow(source, { root, path: `${path}/${namespace}` }))
-      if (isInNamespace(object.id, object.kv.value, namespace)) yield object;
-  }
-}
-
-export async function* objectsBelow(
-  source: KeySource,
-  { root, path }: { readonly root: string; readonly path: string },
-): AsyncGenerator<StoredObject> {
-  for await (const kv of source.keys(spanOfPath(`${root}${path}`))) {
-    const id = idOfKey(root, kv.key);
-    if (id !== undefined) yield { id, kv };
-  }
+  { root, namespace }: { readonly root: string; readonly namespace: string | undefined },
+): Promise<readonly Span[]> {
+  const builtIn = builtInResources.filter(({ isNamespaced }) => isNamespaced || namespace === undefined);
+  return [...builtIn.map(({ path }) => path), ...(await otherPaths(source, root))]
+    .filter((path) => !transientPaths.includes(path))
+    .map((path) => spanOfPath(namespace === undefined ? `${root}${path}` : `${root}${path}/${namespace}`));
 }
 
 /** Returns the built-in resources, and those of all CRDs. */
 export async function allResources(source: KeySource, root: string): Promise<readonly Resource[]> {
   const resources = [...builtInResources];
-  for await (const { id, kv } of objectsBelow(source, { root, path: crdPath }))
-    resources.push(resourceOfCrd(id.name, kv.value));
+  for await (const { key, value } of source.keys(spanOfPath(`${root}${crdPath}`)))
+    resources.push(resourceOfCrd(idOfKey(root, key)?.name ?? "", value));
   return resources;
 }
 

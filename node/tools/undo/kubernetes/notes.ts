@@ -1,105 +1,46 @@
-// Writes the lines of the preview that say what an undo of Kubernetes objects does not bring back.
+// Writes the lines of the preview that say what an undo of Kubernetes objects does not bring back. The functions are pure.
 
-import { keyOfObject, type Selector } from "../../kubernetes/keys.ts";
-import { crdPath } from "../../kubernetes/resources.ts";
-import { isTerminating, objectOf, textAt } from "../../kubernetes/stored-object.ts";
-import type { KeySource } from "../key-source.ts";
-import { type Decided, writesOld } from "./decision.ts";
-import { mayBeRecreated } from "./spare.ts";
-import type { Summary } from "./summary.ts";
+import type { Decisions } from "./decide.ts";
+import { paths } from "./kinds.ts";
+import type { Pair } from "./pairs.ts";
+import type { VolumeState } from "./volumes.ts";
 
-export async function notesOf(
-  { selector, pairs, decisions }: Decided,
-  present: KeySource,
-): Promise<readonly string[]> {
-  const written: Summary[] = [];
-  const warnings: (string | undefined)[] = [];
-  const deleted: Summary[] = [];
-  for (const [name, pair] of pairs) {
-    const { id, old, now } = pair;
-    const decision = decisions.get(name);
-    if (now !== undefined && decision?.action === "delete") deleted.push(now);
-    if (old === undefined || !writesOld(decision)) continue;
-    written.push(old);
-    if (id.path === "cronjobs")
-      warnings.push(
-        `the CronJob ${id.name} forgets its runs since the target. It repeats the last one if that Job is gone.`,
-      );
-    if (id.path === "namespaces" && decision?.action === "replace" && selector.object === undefined)
-      warnings.push(
-        `the namespace ${id.name} was created again after the target. The undo replaces or deletes its new objects.`,
-      );
-    if ((decision?.action === "replace" || mayBeRecreated(pair)) && selector.object !== undefined)
-      warnings.push(
-        `${id.name} was created again after the target. Replacing it also deletes the objects that it owns${id.namespace === undefined ? ", PVCs included" : ""}.`,
-      );
-    if (old.volumeName !== "") warnings.push(await volumeWarningOf(old, selector.root, present));
-    if (decision?.action !== "change") warnings.push(objectWarningOf(old, selector));
-  }
-  warnings.push(...encryptionWarningsOf(written, deleted));
-  const regenerated = [...pairs].filter(([name]) => decisions.get(name)?.action === "regenerate");
-  const counts = [...Map.groupBy(regenerated, ([, { id }]) => id.path.split("/").at(-1))].map(
-    ([plural, all]) => `${plural} (${all.length})`,
-  );
-  return [
-    ...(counts.length === 0 ? [] : [`Their controllers create these again: ${counts.join(", ")}.`]),
-    "Only objects come back: not the data in volumes, nor anything outside the cluster, such as load balancers and DNS records.",
-    ...warnings.filter((text) => text !== undefined).map((text) => `Warning: ${text}`),
+export function notesOf(decisions: Decisions, volumes: ReadonlyMap<Pair, VolumeState>): readonly string[] {
+  const pairsTo = (wanted: string) =>
+    [...decisions].filter(([, { action }]) => action === wanted).map(([pair]) => pair);
+  const left = [...Map.groupBy(pairsTo("leave"), ({ id }) => id.path.split("/").at(-1))];
+  const created = pairsTo("create");
+  const warnings = [
+    ...created.flatMap((pair) => creationWarningOf(pair) ?? []),
+    ...[...volumes].flatMap(([pair, state]) => volumeWarningOf(pair, state) ?? []),
+    ...(pairsTo("cancel").length > 0
+      ? ["canceling a deletion does not reverse what a finalizer has already cleaned up."]
+      : []),
   ];
+  const notes = [
+    left.length > 0 &&
+      `Left to Kubernetes: ${left.map(([plural, all]) => `${plural} (${all.length})`).join(", ")}.`,
+    pairsTo("keep").length > 0 &&
+      "Objects that exist stay as they are. To revert one, name it with --object.",
+    created.length > 0 &&
+      "The objects get new UIDs. Nothing outside the cluster comes back, such as deleted volumes, load balancers and DNS records.",
+    created.some(({ id }) => id.path === paths.serviceAccount) &&
+      "Tokens of the ServiceAccounts that are held outside the cluster must be issued again.",
+  ];
+  return [...notes.filter((note) => note !== false), ...warnings.map((text) => `Warning: ${text}`)];
 }
 
-function objectWarningOf(
-  { id, isUnfinishedJob, isGenerated }: Summary,
-  { object }: Selector,
-): string | undefined {
-  if (isUnfinishedJob) return `the Job ${id.name} had not finished at the target, so it runs again.`;
-  if (object === undefined) return undefined;
-  if (isGenerated)
-    return `a controller maintains ${id.name}, and may delete it again if it has a replacement.`;
-  if (id.path === "namespaces")
-    return `the objects in the namespace come back only with --namespace ${id.name}.`;
-  if (id.path === crdPath) return "the custom resources of this CRD do not come back with it.";
-  if (id.path === "persistentvolumes") return "this PersistentVolume works only if its storage still exists.";
+function creationWarningOf({ id, old }: Pair): string | undefined {
+  if (id.path === paths.job && !old?.summary?.needsStatus)
+    return `the Job ${id.name} had not finished, so it runs again.`;
+  if (id.path === "cronjobs") return `the CronJob ${id.name} does not make up the runs that it has missed.`;
+  if (id.path === paths.volume)
+    return `the PersistentVolume ${id.name} works only if its storage still exists.`;
   return undefined;
 }
 
-/** A retained volume still names the PVC's UID, so Kubernetes binds the two again. */
-async function volumeWarningOf(
-  { id, uid, volumeName }: Summary,
-  root: string,
-  present: KeySource,
-): Promise<string | undefined> {
-  const kv = await present.get(
-    keyOfObject(root, { path: "persistentvolumes", namespace: undefined, name: volumeName }),
-  );
-  const volume = kv && objectOf(kv.value);
-  const subject = `the PersistentVolume ${volumeName} of the PVC ${id.name}`;
-  const result =
-    "The PVC will be Lost, and its Pods will not start until you restore the volume under that name, or replace the PVC.";
-  if (kv === undefined) return `${subject} was deleted. ${result}`;
-  const claimUid = textAt(volume, "spec", "claimRef", "uid");
-  if (claimUid !== "" && claimUid !== uid) return `${subject} now belongs to another PVC. ${result}`;
-  const isReclaimed =
-    ["Released", "Failed"].includes(textAt(volume, "status", "phase")) &&
-    textAt(volume, "spec", "persistentVolumeReclaimPolicy") !== "Retain";
-  if (isReclaimed || isTerminating(volume)) return `${subject} is being deleted, so its data may be gone.`;
-  return undefined;
-}
-
-function encryptionWarningsOf(written: readonly Summary[], deleted: readonly Summary[]): readonly string[] {
-  const keys = [...new Set(written.flatMap(({ encryptionKey }) => encryptionKey ?? []))];
-  // Secrets are the usual case, and the order of the writes covers their owners.
-  const unchecked = [...written, ...deleted].filter(
-    ({ id, isReadable }) => !isReadable && id.path !== "secrets",
-  ).length;
-  const warnings: string[] = [];
-  if (keys.length > 0)
-    warnings.push(
-      `some objects are encrypted with ${keys.join(", ")}. If kube-apiserver no longer has that key, it will fail to list their resource types in all namespaces.`,
-    );
-  if (unchecked > 0)
-    warnings.push(
-      `${unchecked} objects cannot be decoded, so their owners, addresses and volumes, and whether they were being deleted, are not checked.`,
-    );
-  return warnings;
+function volumeWarningOf({ id, old }: Pair, state: VolumeState): string | undefined {
+  if (state === "ready" || state === "released") return undefined;
+  const fate = state === "gone" ? "was deleted" : "belongs to another PVC";
+  return `the PVC ${id.name} stays Pending, because its PersistentVolume ${old?.summary?.volumeName} ${fate}. Restore the volume under that name, or replace the PVC.`;
 }

@@ -1,159 +1,91 @@
-// Reads the old and the current version of the selected objects. Throws an Error if the undo cannot work at all.
+// Finds the keys that an undo has to read, and checks that it can work at all. The functions throw an Error if it cannot.
 
-import { must } from "../../../lib/assert.ts";
+import { successor } from "../../../lib/bytes.ts";
 import { stringOfBytes } from "../../../lib/text/go-string.ts";
 import { idOfSelected } from "../../archive/commands/selector-flags.ts";
-import {
-  idOfNamespace,
-  keyOfObject,
-  type ObjectId,
-  type ObjectSelector,
-  type Selector,
-  selectorText,
-} from "../../kubernetes/keys.ts";
-import { withoutOwnerReferences } from "../../kubernetes/owner-references.ts";
-import { type Resource, resourceNamed } from "../../kubernetes/resources.ts";
-import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
+import { idOfNamespace, keyOfObject, type ObjectId, type Selector } from "../../kubernetes/keys.ts";
+import { resourceNamed } from "../../kubernetes/resources.ts";
+import { isTerminating, objectOf, textAt } from "../../kubernetes/stored-object.ts";
 import type { KeySource } from "../key-source.ts";
-import type { PlanInput } from "../span-plan.ts";
-import { objectsInNamespace, type StoredObject } from "./find-objects.ts";
-import { type Summary, summaryOf } from "./summary.ts";
+import { spansOfObjects } from "./find-objects.ts";
+import { paths } from "./kinds.ts";
+import { nameOf, type Pair, type PairSources, type Scope } from "./pairs.ts";
 
-/** The summaries of this many objects take about 300 MB. */
-const objectsMax = 200_000;
 /** A terminating object gets a few more updates of its status and finalizers. */
 const terminatingVersionsMax = 100;
 
-/** One key at the target revision and now. At least one of the versions exists. */
-export interface Pair {
-  readonly id: ObjectId;
-  readonly old: Summary | undefined;
-  readonly now: Summary | undefined;
-  /** The position in the step file of the value that puts the object back. */
-  readonly position: number | undefined;
+export interface Selection extends Scope {
+  /** The selected object or Namespace. A Helm release has none. */
+  readonly subject: ObjectId | undefined;
+  readonly isRoot: (pair: Pair) => boolean;
 }
 
-/** The pairs by `nameOf` their IDs. */
-export type Pairs = ReadonlyMap<string, Pair>;
-
-/** The input that is still available after the confirmation. */
-export interface PresentInput extends Pick<PlanInput, "client" | "file"> {
-  readonly present: KeySource;
-  /** The resources at the target revision. */
-  readonly resources: readonly Resource[];
-}
-
-export type SelectionInput = PlanInput & PresentInput;
-
-/** Returns the key of an object without the storage prefix. */
-export function nameOf(id: ObjectId): string {
-  return stringOfBytes(keyOfObject("", id));
-}
-
-export async function readSelection(selector: Selector, input: SelectionInput): Promise<Pairs> {
-  const id =
-    selector.object === undefined
-      ? idOfNamespace(selector.namespace)
-      : idOfSelected(selector, resourceOf(selector, input));
-  await checkSameCluster(selector, input);
-  await checkTarget(id, selector, input.past.reader);
-  await checkNamespace(selector, input.present);
-  return readPairs(selector, id, input);
-}
-
-/** Reads without the checks of `readSelection`. `id` is that of the named object, or of the Namespace. */
-export async function readPairs(selector: Selector, id: ObjectId, input: SelectionInput): Promise<Pairs> {
-  const { past, present, file, onProgress } = input;
-  const objectsIn = (source: KeySource) => selectedObjects(source, selector, id);
-  const pairs = new Map<string, Pair>();
-  const add = (pair: Pair) => {
-    pairs.set(nameOf(pair.id), pair);
-    onProgress(`read ${pairs.size} objects`);
-    if (pairs.size > objectsMax)
-      throw new Error(
-        `the namespace has more than ${objectsMax} objects: use --prefix for each resource type`,
-      );
-  };
-  const storedPositions = new Map<string, number>();
-  for await (const { id, kv } of objectsIn(past.reader)) {
-    const [old, position] = [summaryOf(id, kv), file.add({ action: "create", kv })];
-    storedPositions.set(nameOf(id), position);
-    const value = isAdoptedAgain(old) ? withoutOwnerReferences(kv.value) : undefined;
-    if (value === undefined) add({ id, old, now: undefined, position });
-    else
-      add({
-        id,
-        old: { ...old, owners: [] },
-        now: undefined,
-        position: file.add({ action: "create", kv: { ...kv, value } }),
-      });
-  }
-  for await (const { id, kv } of objectsIn(present)) {
-    const { old, position } = pairs.get(nameOf(id)) ?? {};
-    const storedPosition = storedPositions.get(nameOf(id));
-    past.checkHistory?.(kv, storedPosition === undefined ? undefined : file.stepAt(storedPosition).kv);
-    add({ id, old, now: summaryOf(id, kv), position });
-  }
-  return pairs;
-}
-
-/** Returns the pairs of `readSelection` with the versions that their keys have now. */
-export async function rereadPresent(
-  { selector, pairs }: { readonly selector: Selector; readonly pairs: Pairs },
-  present: KeySource,
-): Promise<Pairs> {
-  const current = new Map<string, Pair>();
-  for (const [name, pair] of pairs)
-    if (pair.old !== undefined) current.set(name, { ...pair, now: undefined });
-  const first = must(pairs.values().next().value, "the named object or Namespace is the first pair");
-  for await (const { id, kv } of selectedObjects(present, selector, first.id)) {
-    const { old, position } = current.get(nameOf(id)) ?? {};
-    current.set(nameOf(id), { id, old, now: summaryOf(id, kv), position });
-  }
-  return current;
-}
-
-/** `id` is that of the named object, or of the Namespace. */
-async function* selectedObjects(
-  source: KeySource,
+/** `release` is the name of a Helm release in the selector's namespace. */
+export async function selectionOf(
   selector: Selector,
-  id: ObjectId,
-): AsyncGenerator<StoredObject> {
-  const kv = await source.get(keyOfObject(selector.root, id));
-  if (kv !== undefined) yield { id, kv };
-  if (selector.object === undefined) yield* objectsInNamespace(source, selector);
+  release: string | undefined,
+  sources: PairSources,
+): Promise<Selection> {
+  const { past, root } = sources;
+  await checkSameCluster(sources);
+  const named = namedIdOf(selector, sources);
+  const subject = release === undefined ? (named ?? idOfNamespace(selector.namespace ?? "")) : undefined;
+  if (subject !== undefined) await checkTarget(subject, root, past.reader);
+  // The dependents of a cluster-scoped object, and the objects of a release, can be anywhere.
+  const namespace = subject?.path === paths.namespace ? subject.name : subject?.namespace;
+  const spans = [...(await spansOfObjects(past.reader, { root, namespace }))];
+  if (namespace !== undefined) {
+    const key = keyOfObject(root, idOfNamespace(namespace));
+    spans.push({ start: key, end: successor(key) });
+  }
+  const current = subject && (await sources.present.get(keyOfObject(root, subject)));
+  const isRoot = ({ name, old }: Pair) =>
+    subject === undefined
+      ? old?.summary?.release === `${selector.namespace}/${release}`
+      : name === nameOf(subject);
+  const isBeingDeleted =
+    namespace !== undefined && current !== undefined && isTerminating(objectOf(current.value));
+  return { spans, namespace, named, subject, isRoot, isBeingDeleted };
 }
 
-/**
- * A StatefulSet makes itself the owner of its PVCs. Without that reference, a PVC can come back first, before the controller
- * creates an empty one under its name.
- */
-function isAdoptedAgain({ id, owners }: Summary): boolean {
-  const isOfStatefulSet = owners.every(({ group, kind }) => group === "apps" && kind === "StatefulSet");
-  return id.path === "persistentvolumeclaims" && owners.length > 0 && isOfStatefulSet;
-}
-
-function resourceOf({ object }: ObjectSelector, input: SelectionInput): Resource {
-  const resource = resourceNamed(object.kind, input.resources);
-  if (resource !== undefined) return resource;
+function namedIdOf(selector: Selector, { resources, past }: PairSources): ObjectId | undefined {
+  if (selector.object === undefined) return undefined;
+  const resource = resourceNamed(selector.object.kind, resources);
+  if (resource !== undefined) return idOfSelected(selector, resource);
   throw new Error(
-    `the kind "${object.kind}" is not built in, and no CRD defined it at revision ${input.past.reader.revision}`,
+    `the kind "${selector.object.kind}" is not built in, and no CRD defined it at revision ${past.reader.revision}`,
   );
 }
 
-/** A deleted namespace has no keys that could contradict a foreign backup, so compare one that every cluster has. */
-async function checkSameCluster({ root }: Selector, { past, present }: SelectionInput): Promise<void> {
+/** The backup, etcd and the kubeconfig must all belong to one cluster. The namespace kube-system has the same UID for life. */
+async function checkSameCluster({ root, past, present, api }: PairSources): Promise<void> {
   const key = keyOfObject(root, idOfNamespace("kube-system"));
   const now = await present.get(key);
-  if (now !== undefined) past.checkHistory?.(now, await past.reader.get(key));
+  if (now === undefined)
+    throw new Error(`this etcd has no key ${stringOfBytes(key)}: check --endpoints and --etcd-prefix`);
+  past.checkHistory?.(now, await past.reader.get(key));
+  const served = await api.get({
+    apiVersion: "v1",
+    kind: "Namespace",
+    namespace: undefined,
+    name: "kube-system",
+  });
+  const stored = objectOf(now.value);
+  const isSame =
+    stored === undefined
+      ? served?.metadata.resourceVersion === String(now.modRevision)
+      : served?.metadata.uid === textAt(stored, "metadata", "uid");
+  if (!isSame)
+    throw new Error(
+      "the kubeconfig belongs to another cluster than this etcd: check --kubeconfig, --context and --endpoints",
+    );
 }
 
 /** The selected object must have existed at the target revision, and its deletion must not have begun. */
-async function checkTarget(id: ObjectId, selector: Selector, past: KeySource): Promise<void> {
-  const key = keyOfObject(selector.root, id);
-  const what =
-    selector.object === undefined ? `the namespace ${id.name}` : Object.values(selector.object).join("/");
-  const advice = `"etcdlike archive log LOCATION ${selectorText(selector)} --deletions" shows the revision before its deletion`;
+async function checkTarget(id: ObjectId, root: string, past: KeySource): Promise<void> {
+  const key = keyOfObject(root, id);
+  const what = id.path === paths.namespace ? `the namespace ${id.name}` : id.name;
+  const advice = '"etcdlike archive deletions LOCATION" shows the revision before its deletion';
   let kv = await past.get(key);
   if (kv === undefined)
     throw new Error(
@@ -168,19 +100,4 @@ async function checkTarget(id: ObjectId, selector: Selector, past: KeySource): P
       throw new Error(`${problem}. For the state before the deletion began, pass --to-revision ${before}`);
   }
   throw new Error(`${problem}. ${advice}`);
-}
-
-/** The namespace controller deletes whatever appears in a terminating namespace, and does not stop in the middle. */
-async function checkNamespace({ root, namespace, object }: Selector, present: KeySource): Promise<void> {
-  if (namespace === undefined) return;
-  const kv = await present.get(keyOfObject(root, idOfNamespace(namespace)));
-  if (kv === undefined && object !== undefined)
-    throw new Error(
-      `the namespace ${namespace} does not exist: put it back with --namespace alone, or create it`,
-    );
-  if (kv !== undefined && isTerminating(objectOf(kv.value)))
-    throw new Error(
-      `the namespace ${namespace} is still terminating, so Kubernetes would delete its objects again. Nothing was changed: ` +
-        `run "kubectl wait --for=delete namespace/${namespace} --timeout=10m", and then put back the namespace`,
-    );
 }

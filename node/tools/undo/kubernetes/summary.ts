@@ -1,145 +1,111 @@
-// Reduces a stored Kubernetes object to what an undo needs to know, so that a whole namespace fits into memory.
+// Reduces a Kubernetes object to what the decisions of an undo need, so that a whole namespace fits into memory.
 
-import { createHash } from "node:crypto";
-import type { LeaseId } from "../../../lib/ids.ts";
-import type { KeyValue } from "../../../wire/rpc.ts";
+import { hash } from "node:crypto";
+import { helmReleaseOf } from "../../kubernetes/helm.ts";
 import type { ObjectId } from "../../kubernetes/keys.ts";
-import {
-  encryptionKeyOf,
-  fieldAt,
-  isTerminating,
-  listAt,
-  objectOf,
-  textAt,
-} from "../../kubernetes/stored-object.ts";
+import { fieldAt, isTerminating, listAt, textAt } from "../../kubernetes/stored-object.ts";
+import { isCustom, paths } from "./kinds.ts";
+
+/** kube-apiserver records this name in the managedFields of what the undo writes. It stays until the object is finished. */
+export const undoManager = "etcdlike-undo";
 
 export interface OwnerReference {
-  readonly group: string;
+  readonly apiVersion: string;
   readonly kind: string;
   readonly name: string;
   readonly uid: string;
+  readonly controller?: boolean;
 }
 
-/** For a value that cannot be read, such as an encrypted one, the fields that come from the object are empty or false. */
 export interface Summary {
-  readonly id: ObjectId;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly lease: LeaseId;
-  readonly valueBytes: number;
-  readonly isReadable: boolean;
-  readonly encryptionKey: string | undefined;
-  /** A hash of the stored value. */
-  readonly valueHash: string;
-  /** A hash of the object without its status, generation and managedFields, which controllers change all the time. */
-  readonly intentHash: string;
+  readonly apiVersion: string;
+  readonly kind: string;
   readonly uid: string;
-  /** The version of the API group in which the object is stored. */
-  readonly version: string;
   readonly owners: readonly OwnerReference[];
   readonly isTerminating: boolean;
-  readonly hasFinalizers: boolean;
-  /** True for a Pod or an EndpointSlice that Kubernetes itself creates from another object. */
+  readonly finalizers: readonly string[];
+  /** A hash of the object without its metadata and status, which controllers change all the time. */
+  readonly contentHash: string;
+  /** NAMESPACE/NAME of its Helm release. */
+  readonly release: string | undefined;
+  /** True if Kubernetes creates the object from others, or if it only records a run that has ended. */
   readonly isGenerated: boolean;
+  /** True if a controller that saw it without its status would start its work again. */
+  readonly needsStatus: boolean;
+  /** True if an undo has written it, and has not put back its owners and managedFields yet. */
+  readonly isUnfinished: boolean;
+  /** True for the ServiceAccount that Kubernetes gives to a new namespace, until someone changes it. */
+  readonly isDefaultAccount: boolean;
   /** True for a Service whose Endpoints object Kubernetes maintains. */
   readonly hasSelector: boolean;
-  /** What a Service needs for itself, such as "cluster IP 10.96.0.7" and "node port 30080". */
-  readonly addresses: readonly string[];
   /** The PersistentVolume of a PVC. */
   readonly volumeName: string;
-  readonly isUnfinishedJob: boolean;
-  /** The ordinals of a StatefulSet's Pods, `[start, end)`, and whether it deletes the PVCs of all others. */
-  readonly ordinals:
-    | { readonly start: number; readonly end: number; readonly deletesPvcs: boolean }
-    | undefined;
+  /** For a StatefulSet, the names of its PVCs without the ordinal. */
+  readonly claimPrefixes: readonly string[];
+  /** For a StatefulSet that deletes the PVCs of all other ordinals, the range `[start, end)`. */
+  readonly keptOrdinals: readonly [start: number, end: number] | undefined;
 }
 
-/** The owners, as GROUP/KIND, that create a missing Pod again. The kubelet does so for the mirror Pods of a Node. */
-const podCreators = [
-  "/Node",
-  "/ReplicationController",
-  "apps/DaemonSet",
-  "apps/ReplicaSet",
-  "apps/StatefulSet",
-  "batch/Job",
-];
 const sliceControllers = ["endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io"];
 
-export function summaryOf(id: ObjectId, { value, createRevision, modRevision, lease }: KeyValue): Summary {
-  const object = objectOf(value);
-  const metadata = fieldAt(object, "metadata");
-  const isService = id.path === "services/specs";
+export function summaryOf(id: ObjectId, object: object): Summary {
+  const { apiVersion: _, kind: __, metadata, status, ...content } = Object(object);
+  const owners = listAt(metadata, "ownerReferences") as readonly OwnerReference[];
+  const hasStatus = Object.keys(status ?? {}).length > 0;
+  const isSet = id.path === paths.statefulSet;
   return {
-    id,
-    createRevision,
-    modRevision,
-    lease,
-    valueBytes: value.length,
-    isReadable: object !== undefined,
-    encryptionKey: encryptionKeyOf(value),
-    valueHash: hashOf(value),
-    intentHash: hashOf(object === undefined ? value : intentOf(object)),
+    apiVersion: textAt(object, "apiVersion"),
+    kind: textAt(object, "kind"),
     uid: textAt(metadata, "uid"),
-    version: textAt(object, "apiVersion").split("/").at(-1) ?? "",
-    owners: listAt(metadata, "ownerReferences").map(ownerOf),
+    owners,
     isTerminating: isTerminating(object),
-    hasFinalizers: listAt(metadata, "finalizers").length > 0,
-    isGenerated: isGenerated(id, metadata),
-    hasSelector: isService && fieldAt(object, "spec", "selector") !== undefined,
-    addresses: isService ? addressesOf(fieldAt(object, "spec")) : [],
-    volumeName: id.path === "persistentvolumeclaims" ? textAt(object, "spec", "volumeName") : "",
-    isUnfinishedJob: id.path === "jobs" && object !== undefined && !hasFinished(object),
-    ordinals: id.path === "statefulsets" ? ordinalsOf(fieldAt(object, "spec")) : undefined,
+    finalizers: listAt(metadata, "finalizers").map(String),
+    contentHash: hash("sha256", JSON.stringify(content, withSortedKeys), "base64"),
+    release: helmReleaseOf(id, object),
+    isGenerated: isGenerated(id, object, owners),
+    needsStatus: hasStatus && (isSet || isCustom(id.path) || (id.path === paths.job && hasFinished(object))),
+    isUnfinished: isUnfinished(metadata),
+    isDefaultAccount: isDefaultAccount(id, object),
+    hasSelector: id.path === paths.service && fieldAt(object, "spec", "selector") !== undefined,
+    volumeName: id.path === paths.pvc ? textAt(object, "spec", "volumeName") : "",
+    claimPrefixes: (isSet ? listAt(object, "spec", "volumeClaimTemplates") : []).map(
+      (template) => `${textAt(template, "metadata", "name")}-${id.name}-`,
+    ),
+    keptOrdinals: isSet ? keptOrdinalsOf(fieldAt(object, "spec")) : undefined,
   };
 }
 
-function hashOf(data: Uint8Array | string): string {
-  return createHash("sha256").update(data).digest("base64");
+/** An object from the API has its fields in another order than a decoded one. */
+function withSortedKeys(_: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-function intentOf(object: object): string {
-  const metadata = {
-    ...Object(fieldAt(object, "metadata")),
-    managedFields: undefined,
-    generation: undefined,
-  };
-  return JSON.stringify({ ...object, metadata, status: undefined });
+/** An object without any content gets no managedFields. */
+export function isUnfinished(metadata: unknown): boolean {
+  const entries = listAt(metadata, "managedFields");
+  return entries.length === 0 || entries.some((one) => textAt(one, "manager") === undoManager);
 }
 
-function ownerOf(reference: unknown): OwnerReference {
-  return {
-    group: textAt(reference, "apiVersion").split("/").at(-2) ?? "",
-    kind: textAt(reference, "kind"),
-    name: textAt(reference, "name"),
-    uid: textAt(reference, "uid"),
-  };
+export function isDefaultAccount({ path, name }: ObjectId, object: unknown): boolean {
+  if (path !== paths.serviceAccount || name !== "default") return false;
+  const { apiVersion: _, kind: __, metadata, ...content } = Object(object);
+  return Object.keys({ ...content, ...metadata?.labels, ...metadata?.annotations }).length === 0;
 }
 
-function isGenerated({ path }: ObjectId, metadata: unknown): boolean {
-  if (path === "endpointslices")
-    return sliceControllers.includes(textAt(metadata, "labels", "endpointslice.kubernetes.io/managed-by"));
-  if (path !== "pods") return false;
-  const controller = listAt(metadata, "ownerReferences").find((one) => fieldAt(one, "controller") === true);
-  const { group, kind } = ownerOf(controller);
-  return podCreators.includes(`${group}/${kind}`);
+function isGenerated({ path, name }: ObjectId, object: object, owners: readonly OwnerReference[]): boolean {
+  const labels = fieldAt(object, "metadata", "labels");
+  if (path === paths.endpointSlice)
+    return sliceControllers.includes(textAt(labels, "endpointslice.kubernetes.io/managed-by"));
+  if (path === "configmaps") return name === "kube-root-ca.crt";
+  const hasEnded = ["Succeeded", "Failed"].includes(textAt(object, "status", "phase"));
+  return path === paths.pod && (hasEnded || owners.some(({ controller }) => controller === true));
 }
 
-function addressesOf(spec: unknown): readonly string[] {
-  const ips = new Set([fieldAt(spec, "clusterIP"), ...listAt(spec, "clusterIPs")]);
-  const ports = new Set([
-    fieldAt(spec, "healthCheckNodePort"),
-    ...listAt(spec, "ports").map((port) => fieldAt(port, "nodePort")),
-  ]);
-  return [
-    ...[...ips].filter((ip) => ip && ip !== "None").map((ip) => `cluster IP ${ip}`),
-    ...[...ports].filter(Boolean).map((port) => `node port ${port}`),
-  ];
-}
-
-function ordinalsOf(spec: unknown): Summary["ordinals"] {
+function keptOrdinalsOf(spec: unknown): Summary["keptOrdinals"] {
+  if (textAt(spec, "persistentVolumeClaimRetentionPolicy", "whenScaled") !== "Delete") return undefined;
   const start = Number(fieldAt(spec, "ordinals", "start") ?? 0);
-  const deletesPvcs = textAt(spec, "persistentVolumeClaimRetentionPolicy", "whenScaled") === "Delete";
-  return { start, end: start + Number(fieldAt(spec, "replicas") ?? 1), deletesPvcs };
+  return [start, start + Number(fieldAt(spec, "replicas") ?? 1)];
 }
 
 function hasFinished(job: object): boolean {

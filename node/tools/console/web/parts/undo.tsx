@@ -12,7 +12,7 @@ const actions = {
   create: ["good", "create"],
   change: ["accent", "change"],
   delete: ["critical", "delete"],
-  leaseGone: ["neutral", "skip: lease expired"],
+  skip: ["neutral", "skip: has or had a lease"],
 } as const satisfies Record<UndoAction, unknown>;
 
 export interface Undo extends UndoTarget {
@@ -46,15 +46,15 @@ export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly on
         {({ previewRevision, counts, steps }) => {
           const total = counts.create + counts.change + counts.delete;
           if (result !== undefined) {
-            // The result omits keys whose lease expired after the preview, so subtract from the preview's total.
             const leftCount = total - result.done;
             const why = result.rejection
               ? `. The cluster rejected a write: ${result.rejection}`
-              : ", which changed after the preview or lost a lease";
+              : ", which changed after the preview";
             return (
               <Notice tone={leftCount > 0 ? "warning" : "good"}>
                 {effectText(result.done - result.deleted, result.deleted, "deleted")}.
                 {leftCount > 0 && ` Left ${countText(leftCount, "key")} alone${why}.`}
+                {result.done > 0 && ` To take this back, undo to revision ${previewRevision}.`}
               </Notice>
             );
           }
@@ -64,7 +64,7 @@ export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly on
             <div class="stack">
               <p>
                 <b>{numberText(counts.create)}</b> to create, <b>{numberText(counts.change)}</b> to change,{" "}
-                <b>{numberText(counts.delete)}</b> to delete, <b>{numberText(counts.leaseGone)}</b> to skip.
+                <b>{numberText(counts.delete)}</b> to delete, <b>{numberText(counts.skip)}</b> to skip.
               </p>
               <Table
                 headings={["Action", "Key"]}
@@ -75,9 +75,7 @@ export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly on
                   keyCell(key),
                 ])}
               />
-              {steps.length < total + counts.leaseGone && (
-                <small>The first {steps.length} keys are listed.</small>
-              )}
+              {steps.length < total + counts.skip && <small>The first {steps.length} keys are listed.</small>}
               {action.error && <Notice tone="critical">{action.error}</Notice>}
               {action.isBusy && <Progress text={progress || "Writing"} />}
               {allowsWrites ? (
