@@ -120,7 +120,7 @@ describe("without encryption", { concurrency: true }, () => {
     assert.notEqual(rollout.code, 0, "no Pod is ready");
   });
 
-  test("--object reverts a changed object as an ordinary update, and says how to take that back", async () => {
+  test("--object reverts a changed object as an ordinary update, and says how to revert that", async () => {
     const namespace = "reverted";
     await createNamespace(namespace);
     await create(objectOf("Database", { namespace, name: "db" }, { spec: { size: 1 } }));
@@ -148,7 +148,7 @@ describe("without encryption", { concurrency: true }, () => {
       raced.stdout,
     );
     const [, back = ""] =
-      /^To take this undo back, run: etcdlike (.*)/m.exec(await mustUndo(target, ...flags)) ?? [];
+      /^To revert this undo, run: etcdlike (.*)/m.exec(await mustUndo(target, ...flags)) ?? [];
     assert.equal(await state(), `${uid} 1 db-2 example.com/hold`);
     assert.equal((await runCommand([...back.split(" "), "--yes", ...connection()])).code, 0);
     assert.equal(await state(), `${uid} 3 db-2 example.com/hold`);

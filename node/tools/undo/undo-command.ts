@@ -190,7 +190,7 @@ async function apply(plan: UndoPlan, { total, skip }: Counts, context: Undo): Pr
     (flags) => `${pluginCommandOf(terminal) ?? "etcdlike undo"} ${flags} --to-revision ${before}`,
   );
   // This comes first, so that it is also known after an interruption.
-  if (total > 0 && takingBack !== "") terminal.write(1, `To take this undo back, ${plainLine(takingBack)}\n`);
+  if (total > 0 && takingBack !== "") terminal.write(1, `To revert this undo, ${plainLine(takingBack)}\n`);
   const counts = { done: 0, skip, gone: 0 };
   await plan
     .apply(({ action, key, reason }) => {

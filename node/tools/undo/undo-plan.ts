@@ -37,6 +37,6 @@ export interface UndoPlan extends Writes {
   readonly isPartial: boolean;
   /** Reports one outcome for each write. After a rejection, any of the writes may have been applied. */
   apply(report: Report): Promise<void>;
-  /** Says how to take the undo back, or returns "". `command` completes the flags of a selection to an undo of this one. */
+  /** Says how to revert the undo, or returns "". `command` completes the flags of a selection to an undo of this one. */
   takingBack(command: (flags: string) => string): string;
 }

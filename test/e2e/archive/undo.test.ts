@@ -87,7 +87,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       ...flags,
     ]);
     assert.deepEqual([code, await valuesOf(client)], [3, { ...before, "app/setting": "good" }]);
-    const [, back = ""] = /^To take this undo back, run: etcdlike (.*)/m.exec(stdout) ?? [];
+    const [, back = ""] = /^To revert this undo, run: etcdlike (.*)/m.exec(stdout) ?? [];
     await mustRun([...back.split(" "), ...flags]);
     assert.deepEqual(await valuesOf(client), before);
   });
